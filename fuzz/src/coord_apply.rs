@@ -151,7 +151,7 @@ impl World {
         if !matches!(request, RequestKey::Internal | RequestKey::Unkeyed) && outcome.is_ok() {
             let retried = self.commit(&envelope);
             // If the request closed its own session, the session's answers are forgotten too.
-            if self.state.dedup_lookup(&request).is_some() {
+            if self.state.sessions().dedup_lookup(&request).is_some() {
                 assert_eq!(retried, outcome, "a retry got another answer");
             }
         }

@@ -260,7 +260,7 @@ impl World {
     }
 
     fn session(&self, input: &mut Input<'_>) -> SessionKey {
-        let known = self.replica.state().sessions().next();
+        let known = self.replica.state().sessions().iter().next();
         match known {
             Some(session) if input.below(8) > 0 => session.key,
             _ => SessionKey {

@@ -21,11 +21,11 @@ pub fn run(data: &[u8]) {
         encoded,
         "two encodings of one state differ"
     );
-    for group in state.groups() {
-        let _ = state.explain(&group.key.name);
+    for group in state.groups().iter() {
+        let _ = state.group_reader().explain(&group.key.name);
     }
-    for session in state.sessions() {
-        let _ = state.standing(session.key.id);
+    for session in state.sessions().iter() {
+        let _ = state.group_reader().standing(session.key.id);
     }
     crate::coord_apply::go_on(state);
 }

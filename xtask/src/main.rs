@@ -15,6 +15,7 @@ mod package;
 mod pages;
 mod semver;
 mod sources;
+mod subsystems;
 mod workspace;
 
 use std::ffi::OsString;
@@ -136,6 +137,7 @@ fn check() -> anyhow::Result<()> {
     let root = workspace::root();
     let problems: Vec<String> = [
         arrows::problems(&workspace::metadata(&root)?),
+        subsystems::problems(&root)?,
         manifest::problems(&root)?,
         sources::problems(&root)?,
         links::problems(&root)?,

@@ -111,10 +111,14 @@ impl Texts {
     }
 
     fn add_state(&mut self, state: &State) {
-        for reason in state.operations().filter_map(|(_, it)| it.paused.as_ref()) {
+        for reason in state
+            .operations()
+            .iter()
+            .filter_map(|(_, it)| it.paused.as_ref())
+        {
             self.add(state, "pause", reason);
         }
-        if let Some(last) = state.overrides().last() {
+        if let Some(last) = state.access().overrides().last() {
             self.add(state, "override", &last.what);
         }
     }

@@ -1,35 +1,27 @@
-//! Access control: who has which role, and what each command takes. Checked on apply, because roles
-//! may change after the proposal.
+//! Access control: who has which role, who owns which name, and which changes wait for approvals.
+//! What each command takes is in `policy`.
 //!
 //! Users are those of the key space, and administrators are those with its role `root`. Deliberately
 //! absent: the rights to keys, whose rules are in `kv`.
 
 pub(crate) mod approvals;
-pub(crate) mod basis;
-pub(crate) mod effects;
+
 mod nodes;
 pub(crate) mod owners;
-pub(crate) mod permissions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 use quorate_text::{Message, Quantity};
-use quorate_types::{
-    AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal, SessionKey,
-    ShardOrder,
-};
+use quorate_types::{AccessGrant, AccessRole, Action, ApprovalRule, NAME_BYTES_MAX, Principal};
 use serde::{Deserialize, Serialize};
 
 use crate::access::approvals::ApprovalStore;
-use crate::access::permissions::Needs;
-use crate::command::{Command, Envelope, RequestKey, validate};
-use crate::context::Context;
+use crate::command::validate;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
-use crate::level::Rule;
+use crate::level::{Now, Rule};
 use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
 
 /// The name of callers that show neither a certificate nor a token. It gets no roles.
 pub const ANONYMOUS: &str = "anonymous";
@@ -76,9 +68,9 @@ pub enum AccessChange {
         /// Whether changes are recorded from now on.
         is_on: bool,
     },
-    /// Makes the record tell of changes of keys, or no longer.
+    /// Starts or stops recording changes of keys in the audit log.
     RecordKeys {
-        /// The beginning of the keys.
+        /// The keys' prefix.
         prefix: String,
         /// Whether their changes are recorded from now on.
         is_on: bool,
@@ -91,7 +83,7 @@ pub enum AccessChange {
 }
 
 impl AccessChange {
-    fn is_about_record(&self) -> bool {
+    pub(crate) fn is_about_record(&self) -> bool {
         matches!(
             self,
             Self::Record { .. } | Self::RecordKeys { .. } | Self::KeepRecord { .. }
@@ -105,7 +97,7 @@ impl AccessChange {
 /// - Each user has a role here, and exists in the key space's store.
 /// - While access control is on, so is the key space's authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AccessStore {
+pub struct AccessStore {
     is_on: bool,
     /// Whether the key space's authentication was off before.
     turned_auth_on: bool,
@@ -117,7 +109,32 @@ pub(crate) struct AccessStore {
     owners: owners::Owners,
     /// For each waiting change that was asked for at level 3. Stored with `owners`.
     #[serde(skip)]
-    bases: Arc<basis::Bases>,
+    bases: Arc<approvals::Bases>,
+}
+
+/// Answers who may do what, in one version of the state.
+#[derive(Clone, Copy)]
+pub struct Roles<'a> {
+    pub(crate) access: &'a AccessStore,
+    pub(crate) auth: &'a AuthStore,
+    pub(crate) now: Now,
+}
+
+/// Changes users and their roles. Afterwards, `apply` makes nodes and agents follow the change.
+pub(crate) struct AccessWriter<'a> {
+    pub(crate) access: &'a mut AccessStore,
+    pub(crate) auth: &'a mut AuthStore,
+    pub(crate) now: Now,
+}
+
+impl AccessWriter<'_> {
+    fn roles(&self) -> Roles<'_> {
+        Roles {
+            access: self.access,
+            auth: self.auth,
+            now: self.now,
+        }
+    }
 }
 
 impl AccessStore {
@@ -140,12 +157,21 @@ impl AccessStore {
     }
 }
 
-impl State {
+impl AccessStore {
+    /// Whether access control is on.
+    #[must_use]
+    pub fn is_guarded(&self) -> bool {
+        self.is_on
+    }
+}
+
+impl<'a> Roles<'a> {
     /// Whether somebody would still be an administrator who can certainly log in: with a password,
     /// or as the caller just did.
     fn has_admin(&self, auth: &AuthStore, caller: &str) -> bool {
         // etcd's API takes any name, but access control accepts only principals.
-        let is_usable = |name| !self.has(Rule::AdminLockoutChecks) || Principal::new(name).is_ok();
+        let is_usable =
+            |name| !self.now.has(Rule::AdminLockoutChecks) || Principal::new(name).is_ok();
         auth.users().any(|(name, user)| {
             user.roles.contains(ROOT)
                 && (user.password.is_some() || name == caller)
@@ -153,20 +179,8 @@ impl State {
         })
     }
 
-    /// Users of the key space, their roles and permissions.
-    #[must_use]
-    pub fn auth(&self) -> &AuthStore {
-        &self.auth
-    }
-
-    /// Whether access control is on.
-    #[must_use]
-    pub fn is_guarded(&self) -> bool {
-        self.access.is_on
-    }
-
     /// All users' roles, by user.
-    pub fn grants(&self) -> impl Iterator<Item = (&str, AccessGrant)> {
+    pub fn grants(self) -> impl Iterator<Item = (&'a str, AccessGrant)> {
         let admin = AccessGrant {
             role: AccessRole::Admin,
             prefix: String::new(),
@@ -199,134 +213,14 @@ impl State {
         Err(denied(caller, action, on))
     }
 
-    /// Whether a caller may preview an order about shards.
-    ///
-    /// # Errors
-    /// `Denied`: it may not view all shards that the order may change.
-    pub fn allow_preview(&self, caller: &Principal, order: &ShardOrder) -> Result<(), Rejection> {
-        let on = self.order_scope(order);
-        self.allow(caller, Action::View, Some(&on))
-            .map_err(|_| denied_order(caller, Action::View, order, &on))
-    }
-
-    fn is_admin(&self, caller: &Principal) -> bool {
+    pub(crate) fn is_admin(&self, caller: &Principal) -> bool {
         let user = self.auth.user(caller.as_str());
         user.is_some_and(|user| user.roles.contains(ROOT))
     }
 
-    /// A session belongs to who opened it. Operators may end it.
-    ///
-    /// # Errors
-    /// `Denied`: it is somebody else's.
-    pub fn allow_session(&self, caller: &Principal, session: SessionKey) -> Result<(), Rejection> {
-        if self.is_of_another(caller, session) {
-            self.allow(caller, Action::RevokeSession, EVERYWHERE)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Whether a session was opened by somebody else than the caller.
-    fn is_of_another(&self, caller: &Principal, session: SessionKey) -> bool {
-        // It may have been opened before access control was turned on.
-        self.live(session).is_some_and(|found| {
-            found.principal != *caller && found.principal.as_str() != ANONYMOUS
-        })
-    }
-
-    /// Checks the right to a command. Groups to stand in are checked one by one, in `contend`.
-    pub(crate) fn authorize(&self, envelope: &Envelope) -> Result<(), Rejection> {
-        let caller = &envelope.principal;
-        if envelope.request == RequestKey::Internal {
-            return Ok(());
-        }
-        if let Command::Access { change } = &envelope.command
-            && !change.is_about_record()
-        {
-            // Administrators of the key space are administrators of everything, so nobody else may
-            // appoint one.
-            return if self.auth.is_enabled() && !self.is_admin(caller) {
-                Err(denied(caller, Action::ChangeAccess, EVERYWHERE))
-            } else {
-                Ok(())
-            };
-        }
-        if !self.access.is_on {
-            return Ok(());
-        }
-        match envelope.command.needs() {
-            Needs::Right(action, on) => match self.shard_scope(&envelope.command) {
-                // `Operate` alone would ask for the whole cluster.
-                Some(on) => self
-                    .allow(caller, Action::UpdateGroup, Some(&on))
-                    .map_err(|_| match &envelope.command {
-                        Command::SteerShards { order } => denied_order(caller, action, order, &on),
-                        _ => denied(caller, action, Some(&on)),
-                    }),
-                None => self.allow(caller, action, Some(on)),
-            },
-            Needs::Session(session) => self.allow_session(caller, session),
-            Needs::Contend => self.allow(caller, Action::Contend, None),
-            Needs::Create(groups) => groups.iter().try_for_each(|(name, _)| {
-                self.allow(caller, Action::CreateGroup, Some(name.as_str()))
-            }),
-            Needs::Nothing => Ok(()),
-        }
-    }
-
-    pub(crate) fn change_access(
-        &mut self,
-        cx: &mut Context<'_>,
-        caller: &Principal,
-        change: &AccessChange,
-    ) -> Outcome {
-        let changed = match change {
-            AccessChange::Grant { user, grant } => self.grant_access(user, grant)?,
-            AccessChange::Revoke { user, grant } => {
-                self.revoke_access(caller, user, grant)?;
-                true
-            }
-            AccessChange::Enable { .. } if self.access.is_on => false,
-            AccessChange::Enable { token_key } => {
-                if !self.has_admin(&self.auth, caller.as_str()) {
-                    return Err(Rejection::NoAdmin);
-                }
-                self.access.turned_auth_on = self.auth.turn_on(token_key);
-                self.access.is_on = true;
-                self.disown_sessions_of_strangers();
-                self.claim_live_names();
-                true
-            }
-            AccessChange::Disable if !self.access.is_on => false,
-            AccessChange::Disable => {
-                self.access.is_on = false;
-                // Nobody has a role any more by which it could be approved.
-                self.drop_waiting_changes();
-                if std::mem::take(&mut self.access.turned_auth_on) {
-                    self.auth.turn_off();
-                }
-                true
-            }
-            AccessChange::Require { action, rule } => {
-                Arc::make_mut(&mut self.access.approvals).require(*action, *rule)?
-            }
-            AccessChange::Record { is_on } => self.turn_record(*is_on),
-            AccessChange::RecordKeys { prefix, is_on } => self.mark_keys(prefix, *is_on)?,
-            AccessChange::KeepRecord { kept_ms } => self.keep_record(*kept_ms)?,
-        };
-        if changed {
-            if !change.is_about_record() {
-                // Streams check their caller's rights again when this rises.
-                self.auth.touch();
-            }
-            cx.changed = true;
-        }
-        Self::done()
-    }
-
     /// A user with a reserved name would lend its rights to strangers, or pass for the servers.
     fn check_new_user(&self, name: &str) -> Result<(), Rejection> {
-        if self.has(Rule::ReservedUserNames)
+        if self.now.has(Rule::ReservedUserNames)
             && [ANONYMOUS, SERVERS].contains(&name)
             && self.auth.user(name).is_none()
         {
@@ -340,8 +234,20 @@ impl State {
         Ok(())
     }
 
+    /// Whether a user has a role for the groups with a prefix, or a higher one.
+    pub(crate) fn has_role(&self, user: &Principal, role: AccessRole, on: Option<&str>) -> bool {
+        let mut grants = self.access.grants.get(user.as_str()).into_iter().flatten();
+        self.is_admin(user) || grants.any(|grant| grant.includes(role) && grant.reaches(on))
+    }
+}
+
+impl AccessWriter<'_> {
     /// False if the user has the role already.
-    fn grant_access(&mut self, user: &Principal, grant: &AccessGrant) -> Result<bool, Rejection> {
+    pub(crate) fn grant_access(
+        &mut self,
+        user: &Principal,
+        grant: &AccessGrant,
+    ) -> Result<bool, Rejection> {
         check_grant(grant)?;
         if user.as_str() == ANONYMOUS {
             return Err(Rejection::out_of_bounds(
@@ -353,7 +259,7 @@ impl State {
             ));
         }
         let name = user.as_str();
-        self.check_new_user(name)?;
+        self.roles().check_new_user(name)?;
         self.auth.add_if_missing(name);
         if grant.role == AccessRole::Admin {
             return Ok(self.auth.set_root(name, true));
@@ -362,7 +268,7 @@ impl State {
         Ok(grants.insert(grant.clone()))
     }
 
-    fn revoke_access(
+    pub(crate) fn revoke_access(
         &mut self,
         caller: &Principal,
         user: &Principal,
@@ -381,11 +287,11 @@ impl State {
             // The servers themselves act as this user.
             let is_needed = name == ROOT && self.auth.is_enabled();
             let checks_lockout =
-                self.access.is_on || is_needed && self.has(Rule::AdminLockoutChecks);
-            if checks_lockout && (is_needed || !self.has_admin(&auth, caller.as_str())) {
+                self.access.is_on || is_needed && self.now.has(Rule::AdminLockoutChecks);
+            if checks_lockout && (is_needed || !self.roles().has_admin(&auth, caller.as_str())) {
                 return Err(Rejection::NoAdmin);
             }
-            self.auth = auth;
+            *self.auth = auth;
             return Ok(());
         }
         let grants = self.access.grants.get_mut(name).ok_or_else(missing)?;
@@ -407,8 +313,10 @@ impl State {
         let mut auth = self.auth.clone();
         auth.change(caller, change).map_err(KvError::from)?;
         match change {
-            AuthChange::AddUser { name, .. } => self.check_new_user(name)?,
-            AuthChange::ChangePassword { name, password } if self.has(Rule::PasswordForAnyUser) => {
+            AuthChange::AddUser { name, .. } => self.roles().check_new_user(name)?,
+            AuthChange::ChangePassword { name, password }
+                if self.now.has(Rule::PasswordForAnyUser) =>
+            {
                 auth.set_password(name, password);
             }
             _ => {}
@@ -416,37 +324,52 @@ impl State {
         if self.access.is_on {
             let caller = caller.map_or("", |caller| &caller.user);
             // Turn access control off first; it is what protects the rest.
-            if !auth.is_enabled() || !self.has_admin(&auth, caller) {
+            if !auth.is_enabled() || !self.roles().has_admin(&auth, caller) {
                 return Err(AuthError::InvalidManagement.into());
             }
         }
         if let AuthChange::DeleteUser { name } = change {
             self.access.grants.remove(name);
-            if self.has(Rule::ApprovalsLapse) {
+            if self.now.has(Rule::ApprovalsLapse) {
                 Arc::make_mut(&mut self.access.approvals).forget_user(name);
             }
         }
-        self.auth = auth;
+        *self.auth = auth;
         Ok(Reply::AuthChanged {
             auth_revision: self.auth.revision(),
         })
     }
+
+    /// Turns access control on, and with it the key space's authentication.
+    pub(crate) fn enable(
+        &mut self,
+        caller: &Principal,
+        token_key: &Secret,
+    ) -> Result<(), Rejection> {
+        if !self.roles().has_admin(self.auth, caller.as_str()) {
+            return Err(Rejection::NoAdmin);
+        }
+        self.access.turned_auth_on = self.auth.turn_on(token_key);
+        self.access.is_on = true;
+        Ok(())
+    }
+
+    pub(crate) fn disable(&mut self) {
+        self.access.is_on = false;
+        // Nobody has a role any more by which a waiting change could be approved.
+        self.access.drop_waiting_changes();
+        if std::mem::take(&mut self.access.turned_auth_on) {
+            self.auth.turn_off();
+        }
+    }
 }
 
-fn denied(caller: &Principal, action: Action, on: Option<&str>) -> Rejection {
+pub(crate) fn denied(caller: &Principal, action: Action, on: Option<&str>) -> Rejection {
     Rejection::Denied {
         caller: caller.clone(),
         action,
         role: action.role(),
         on: on.map(str::to_owned),
-    }
-}
-
-/// Does not name a node's sets, because they may be another team's.
-fn denied_order(caller: &Principal, action: Action, order: &ShardOrder, on: &str) -> Rejection {
-    match order {
-        ShardOrder::Drain { .. } | ShardOrder::Fill { .. } => denied(caller, action, EVERYWHERE),
-        _ => denied(caller, action, Some(on)),
     }
 }
 

@@ -1,14 +1,30 @@
 //! Applies one entry: deadlines first, then the command. Each has a revision if it changed
 //! anything.
+//!
+//! This folder is the only one that knows all subsystems. It hands each the stores that it may
+//! reach, and passes on the notices that one leaves for another in the [`Context`].
 
-use quorate_text::Quantity;
-use quorate_types::{Action, LogIndex, NodeHealth, OperationPacing, Revision, Term};
+mod access;
+mod approvals;
+mod effort;
+mod groups;
+pub(crate) mod kv;
+mod sessions;
 
-use crate::command::{Command, Envelope, Subcommand, validate};
+use std::sync::Arc;
+
+use quorate_text::{Message, Quantity};
+use quorate_types::{Action, FeatureLevel, LogIndex, NodeHealth, OperationPacing, Revision, Term};
+
+use crate::access::Roles;
+use crate::command::subjects::Steered;
+use crate::command::{Command, Envelope, validate};
 use crate::context::Context;
 use crate::event::Event;
-use crate::level::Rule;
-use crate::reply::{Outcome, Rejection, Reply, adapt_outcome};
+use crate::level::{FEATURE_LEVEL_MAX, Rule};
+use crate::operations::agents::Offer;
+use crate::operations::command::OperationCommand;
+use crate::reply::{Outcome, Rejection, Reply, adapt_outcome, done};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
 
@@ -30,27 +46,28 @@ impl State {
     ) -> Outcome {
         self.note_applied(index, term);
         self.cluster_time = self.cluster_time.max(envelope.cluster_time);
-        let notes = self.begin_notes(events.len());
+        let notes = self.audit_writer().begin_notes(events.len());
         let mut cx = Context::new(events);
         cx.notes = notes;
         // Before the command, and with a revision of their own: if both elect a leader for one
         // group, the two tenures get different tokens.
-        self.fire_deadlines(&mut cx);
+        self.group_writer().fire_deadlines(&mut cx);
         self.complete(&mut cx);
-        self.record_deadlines(&mut cx, envelope);
-        let (outcome, is_retry) = match self.recall(&envelope.request) {
+        self.audit_writer().record_deadlines(&mut cx, envelope);
+        let (outcome, is_retry) = match self.sessions.recall(self.now(), &envelope.request) {
             Recall::Answer(outcome) => (outcome, true),
             _ => (self.apply_command(&mut cx, term, envelope), false),
         };
         let decided = (!is_retry).then_some(&outcome);
-        self.record_changes(&mut cx, envelope, decided);
+        self.audit_writer()
+            .record_changes(&mut cx, envelope, decided);
         outcome
     }
 
     fn apply_command(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
-        let mut outcome = match self.authorize(envelope) {
+        let mut outcome = match self.policy().authorize(envelope) {
             Ok(()) => {
-                self.note_order(cx, envelope);
+                self.audit_reader().note_order(cx, envelope);
                 self.execute_or_ask(cx, term, envelope)
             }
             Err(denied) => Err(denied),
@@ -73,7 +90,8 @@ impl State {
             *revision = self.revision;
         }
         adapt_outcome(&mut outcome, self.feature_level);
-        self.remember(&envelope.request, &outcome);
+        self.sessions
+            .remember(self.now(), &envelope.request, &outcome);
         outcome
     }
 
@@ -100,61 +118,55 @@ impl State {
         for _ in 0..ROUNDS_MAX {
             self.settle_all(cx);
             cx.notes.background_from = Some(cx.events.len());
-            self.run_sweep(cx);
-            self.run_balance(cx);
+            self.group_writer().run_sweep(cx);
+            self.group_writer().run_balance(cx);
             self.settle_all(cx);
             if self.has(Rule::Planners) {
-                self.revoke_stale_orders(cx);
+                self.operation_writer().revoke_stale_orders(cx);
                 break;
             }
-            if !self.drive_operations(cx) && !self.move_shards(cx) {
+            if !self.operation_writer().drive_operations(cx) && !self.shard_writer().move_shards(cx)
+            {
                 break;
             }
         }
         self.settle_all(cx);
-        self.send_assignments(cx);
+        self.shard_writer().send_assignments(cx);
         // Before the next command, so that a transaction sees who leads when it is applied; after
         // the keys that ended sessions lost.
-        self.finish_groups(cx);
+        self.groups.finish(cx, &mut self.kv);
         if cx.changed {
             self.revision = self.revision.next();
             cx.changed = false;
         }
     }
 
-    /// The reply of a command that took effect or had nothing to change; `apply` sets the revision.
-    pub(crate) fn done() -> Outcome {
-        Ok(Reply::Done {
-            revision: Revision::ZERO,
-        })
+    /// Executes a command that is authorised and needs no further approvals.
+    fn execute(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
+        if let Some(command) = envelope.command.subcommand() {
+            validate::at_most(
+                Quantity::FeatureLevel,
+                command.feature_level().0,
+                self.feature_level.0,
+            )?;
+        }
+        let outcome = self.dispatch(cx, term, envelope);
+        self.shard_writer().follow_groups(cx);
+        for operation in std::mem::take(&mut cx.paused) {
+            self.access
+                .drop_waiting_orders(self.now(), Steered::Operation(operation));
+        }
+        outcome
     }
 
-    fn execute_in(
-        &mut self,
-        cx: &mut Context<'_>,
-        envelope: &Envelope,
-        command: &impl Subcommand,
-    ) -> Outcome {
-        validate::at_most(
-            Quantity::FeatureLevel,
-            command.feature_level().0,
-            self.feature_level.0,
-        )?;
-        command.apply(self, cx, envelope)
-    }
-
-    pub(crate) fn execute(
-        &mut self,
-        cx: &mut Context<'_>,
-        term: Term,
-        envelope: &Envelope,
-    ) -> Outcome {
+    fn dispatch(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
+        let (caller, now) = (&envelope.principal, self.now());
         match &envelope.command {
             Command::OpenSession { ttl_ms, node } => {
-                self.open_session(cx, &envelope.principal, *ttl_ms, node.as_ref())
+                self.open_session(cx, caller, *ttl_ms, node.as_ref())
             }
             Command::CloseSession { session } => self.close_session(cx, *session),
-            Command::RevokeSession { session } => self.revoke_session(cx, *session),
+            Command::RevokeSession { session } => self.group_writer().revoke_session(cx, *session),
             Command::ExpireSessions {
                 term: stamp,
                 sessions,
@@ -162,99 +174,128 @@ impl State {
             Command::VacateTenures {
                 term: stamp,
                 tenures,
-            } => self.vacate_tenures(cx, term, *stamp, tenures),
+            } => self
+                .group_writer()
+                .vacate_tenures(cx, term, *stamp, tenures),
             Command::Advance => {
                 self.sweep_kv();
-                Self::done()
+                done()
             }
-            Command::CreateGroups { groups } => self.create_groups(cx, groups),
+            Command::CreateGroups { groups } => self.group_writer().create_groups(cx, groups),
             Command::UpdateGroup {
                 group,
                 spec,
                 expected,
             } => {
-                self.check_policy_of_shard(group, spec)?;
-                self.update_group(cx, group, spec.clone().into(), *expected)
+                self.shard_reader().check_policy_of_shard(group, spec)?;
+                self.group_writer()
+                    .update_group(cx, group, spec.clone().into(), *expected)
             }
-            Command::DeleteGroup { group, expected } => self.delete_group(cx, group, *expected),
-            Command::Contend { session, groups } => {
-                self.contend(cx, &envelope.principal, *session, groups)
+            Command::DeleteGroup { group, expected } => {
+                self.group_writer().delete_group(cx, group, *expected)
             }
-            Command::Withdraw { session, groups } => self.withdraw(cx, *session, groups),
-            Command::Report { session, reports } => self.report(cx, *session, reports),
-            Command::Transfer { group, to, mode } => self.transfer(cx, group, to.as_ref(), *mode),
-            Command::AbortTransfer { group } => self.abort_transfer(cx, group),
+            Command::Contend { session, groups } => self.contend_all(cx, caller, *session, groups),
+            Command::Withdraw { session, groups } => self.withdraw_all(cx, *session, groups),
+            Command::Report { session, reports } => self.report_all(cx, *session, reports),
+            Command::Transfer { group, to, mode } => {
+                self.group_writer().transfer(cx, group, to.as_ref(), *mode)
+            }
+            Command::AbortTransfer { group } => self.group_writer().abort_transfer(cx, group),
             Command::AdmitNode { node, admission } => {
-                let admitted = self.admit_node(cx, node, *admission)?;
-                self.keep_admission(node);
+                let admitted = self.group_writer().admit_node(cx, node, *admission)?;
+                self.operation_writer().keep_admission(node);
                 Ok(admitted)
             }
-            Command::Rebalance { prefix, moves_max } => {
-                self.rebalance_command(cx, prefix, *moves_max)
-            }
+            Command::Rebalance { prefix, moves_max } => self
+                .group_writer()
+                .rebalance_command(cx, prefix, *moves_max),
             Command::ReportFaulty {
                 session,
                 tenure,
                 reason,
-            } => self.report_faulty(cx, *session, tenure, reason),
+            } => self
+                .group_writer()
+                .report_faulty(cx, *session, tenure, reason),
             Command::WithdrawReport { session, tenure } => {
-                self.withdraw_report(cx, *session, tenure)
+                self.group_writer().withdraw_report(cx, *session, tenure)
             }
-            Command::Kv { caller, op } => self.execute_kv(&envelope.request, caller.as_ref(), op),
-            Command::CompactKv { caller, revision } => self.compact_kv(caller.as_ref(), *revision),
-            Command::GrantLease { caller, id, ttl_ms } => {
-                self.auth.check_known(caller.as_ref())?;
-                self.grant_lease(cx, &envelope.principal, *id, *ttl_ms)
+            Command::Kv { caller: user, op } => {
+                self.execute_kv(&envelope.request, user.as_ref(), op)
             }
-            Command::RevokeLease { caller, id } => {
-                self.revoke_lease(cx, &envelope.principal, caller.as_ref(), *id)
+            Command::CompactKv {
+                caller: user,
+                revision,
+            } => self.compact_kv(user.as_ref(), *revision),
+            Command::GrantLease {
+                caller: user,
+                id,
+                ttl_ms,
+            } => {
+                self.auth.check_known(user.as_ref())?;
+                self.grant_lease(cx, caller, *id, *ttl_ms)
+            }
+            Command::RevokeLease { caller: user, id } => {
+                self.revoke_lease(cx, caller, user.as_ref(), *id)
             }
             Command::Alarm {
                 action,
                 member,
                 kind,
             } => self.set_alarm(*action, *member, *kind),
-            Command::Auth { caller, change } => {
-                self.enforcing_roles(cx, |state, _| state.change_auth(caller.as_ref(), change))
+            Command::Auth { caller, change } => self.enforcing_roles(cx, |state, _| {
+                state.access_writer().change_auth(caller.as_ref(), change)
+            }),
+            Command::MarkSilent { term: stamp, marks } => {
+                self.sessions.mark_silent(term, *stamp, marks)
             }
-            Command::MarkSilent { term: stamp, marks } => self.mark_silent(term, *stamp, marks),
             Command::UnmarkSilent {
                 term: stamp,
                 sessions,
-            } => self.unmark_silent(term, *stamp, sessions),
+            } => self.sessions.unmark_silent(term, *stamp, sessions),
             Command::RaiseFeatureLevel { level } => {
                 self.enforcing_roles(cx, |state, cx| state.raise_feature_level(cx, *level))
             }
-            Command::Access { change } => self.enforcing_roles(cx, |state, cx| {
-                state.change_access(cx, &envelope.principal, change)
-            }),
+            Command::Access { change } => {
+                self.enforcing_roles(cx, |state, cx| state.change_access(cx, caller, change))
+            }
             // It is only ever kept for approvals. Without a rule there is nothing to do.
-            Command::AskForMembers { .. } => Self::done(),
+            Command::AskForMembers { .. } => done(),
             Command::Decide { change, decision } => {
                 self.decide(cx, term, envelope, *change, decision)
             }
-            Command::MemberKeys { keys } => self.record_keys(keys),
-            Command::Elected { leader, votes } => self.record_election(term, *leader, votes),
-            Command::StartOperation { plan } => {
-                self.start_operation(cx, envelope, plan, &OperationPacing::default())
+            Command::MemberKeys { keys } => {
+                Arc::make_mut(&mut self.members).record_keys(keys);
+                Arc::make_mut(&mut self.record).extend_key_history(now, self.members.keys());
+                done()
             }
-            Command::SteerOperation { operation, order } => {
-                self.steer_operation(cx, envelope, *operation, *order)
+            Command::Elected { leader, votes } => {
+                Arc::make_mut(&mut self.members).record_election(term, *leader, votes)
             }
+            Command::StartOperation { plan } => self.operation_writer().start_operation(
+                cx,
+                envelope,
+                plan,
+                &OperationPacing::default(),
+            ),
+            Command::SteerOperation { operation, order } => self
+                .operation_writer()
+                .steer_operation(cx, envelope, *operation, *order),
             Command::OfferSteps {
                 session,
                 node,
                 labels,
                 commands,
             } => {
-                let (by, health) = (&envelope.principal, &NodeHealth::Unchecked);
-                self.offer_steps(
-                    cx,
-                    by,
-                    (*session, node),
-                    (labels, commands),
-                    (health, Revision::ZERO, 0),
-                )
+                let offer = Offer {
+                    session: *session,
+                    node,
+                    labels,
+                    commands,
+                    health: &NodeHealth::Unchecked,
+                    service_start: Revision::ZERO,
+                    seq: 0,
+                };
+                self.offer_steps(cx, caller, &offer)
             }
             Command::ReportStep {
                 session,
@@ -262,15 +303,17 @@ impl State {
                 step,
                 attempt,
                 result,
-            } => self.report_step(
+            } => self.operation_writer().report_step(
                 cx,
                 envelope,
                 *session,
                 (*operation, *step, *attempt),
                 result,
             ),
-            Command::CreateShards { set, count, spec } => self.create_shards(cx, set, *count, spec),
-            Command::SteerShards { order } => self.steer_shards(cx, order),
+            Command::CreateShards { set, count, spec } => {
+                self.shard_writer().create_shards(cx, set, *count, spec)
+            }
+            Command::SteerShards { order } => self.shard_writer().steer_shards(cx, order),
             Command::HostShards {
                 session,
                 set,
@@ -278,16 +321,81 @@ impl State {
             } => {
                 // Or its replicas could never stand.
                 let shards = format!("{set}/");
-                self.allow(&envelope.principal, Action::Contend, Some(&shards))?;
-                self.host_shards(cx, *session, set, loads)
+                self.roles().allow(caller, Action::Contend, Some(&shards))?;
+                self.shard_writer().host_shards(cx, *session, set, loads)
             }
-            Command::Shards(command) => self.execute_in(cx, envelope, command),
-            Command::Operations(command) => self.execute_in(cx, envelope, command),
-            Command::Names(command) => self.execute_in(cx, envelope, command),
-            Command::Overload(command) => self.execute_in(cx, envelope, command),
-            Command::Divergences(command) => self.execute_in(cx, envelope, command),
-            Command::Audit(command) => self.execute_in(cx, envelope, command),
-            Command::ShardMerged { session, shard } => self.merged_shard(cx, *session, shard),
+            Command::Shards(command) => command.apply(&mut self.shard_writer(), cx, envelope),
+            &Command::Operations(OperationCommand::Offer {
+                session,
+                ref node,
+                ref labels,
+                ref commands,
+                ref health,
+                service_start,
+                seq,
+            }) => {
+                let offer = Offer {
+                    session,
+                    node,
+                    labels,
+                    commands,
+                    health,
+                    service_start,
+                    seq,
+                };
+                self.offer_steps(cx, caller, &offer)
+            }
+            Command::Operations(command) => {
+                command.apply(&mut self.operation_writer(), cx, envelope)
+            }
+            Command::Names(command) => self.change_names(cx, caller, command),
+            Command::Overload(command) => command.apply(
+                Arc::make_mut(&mut self.overload),
+                &mut self.kv,
+                cx,
+                (now.time, caller),
+            ),
+            Command::Divergences(command) => {
+                let roles = Roles {
+                    access: &self.access,
+                    auth: &self.auth,
+                    now,
+                };
+                command.apply(&mut self.divergences, roles, cx, envelope)
+            }
+            Command::Audit(command) => command.apply(&mut self.record),
+            Command::ShardMerged { session, shard } => {
+                self.shard_writer().merged_shard(cx, *session, shard)
+            }
         }
+    }
+
+    fn raise_feature_level(&mut self, cx: &mut Context<'_>, level: FeatureLevel) -> Outcome {
+        validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
+        // It never falls: an earlier leader's raise may be applied after a later one's.
+        let had_planners = self.has(Rule::Planners);
+        self.note_feature_level(level);
+        if self.has(Rule::Planners) && !had_planners {
+            self.operation_writer().adopt_operations(cx);
+        }
+        if self.has(Rule::Planners) {
+            self.shard_writer().retire_level2_timers(cx);
+            self.claim_live_names();
+            let now = self.now();
+            Arc::make_mut(&mut self.record).extend_key_history(now, self.members.keys());
+        }
+        done()
+    }
+
+    /// Applies an entry that changes the servers: only the audit log takes note of it.
+    pub fn record_members(
+        &mut self,
+        index: LogIndex,
+        term: Term,
+        members: Message,
+        events: &mut Vec<Event>,
+    ) {
+        self.note_applied(index, term);
+        self.audit_writer().record_members(members, events);
     }
 }

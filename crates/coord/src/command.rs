@@ -1,7 +1,9 @@
 //! Commands, which the log carries to the state machine, and the envelope around each.
 
-mod effort;
+mod describe;
+pub(crate) mod permissions;
 mod size;
+pub(crate) mod subjects;
 pub(crate) mod validate;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,17 +22,14 @@ use serde::{Deserialize, Serialize};
 use crate::access::AccessChange;
 use crate::access::approvals::Decision;
 use crate::access::owners::NameCommand;
-use crate::access::permissions::Needs;
 use crate::audit::command::AuditCommand;
-use crate::context::Context;
+use crate::command::permissions::Needs;
 use crate::divergences::DivergenceCommand;
 use crate::kv::{AuthChange, KvCaller, KvOp};
 use crate::operations::command::OperationCommand;
 use crate::overload::OverloadCommand;
-use crate::reply::Outcome;
 use crate::sessions::spec::NodeSpec;
 use crate::shards::command::ShardCommand;
-use crate::state::State;
 
 /// Identifies a request, so that retries take effect once (protocol, section 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -378,7 +377,8 @@ pub enum Command {
     Audit(AuditCommand),
 }
 
-/// The commands of one subsystem, which are defined entirely in its folder.
+/// The commands of one subsystem, which are defined in its folder. Each also has an `apply` and
+/// perhaps an `effort`, whose arguments are what that subsystem may reach.
 pub(crate) trait Subcommand {
     /// The level that must be in force.
     fn feature_level(&self) -> FeatureLevel;
@@ -388,10 +388,21 @@ pub(crate) trait Subcommand {
     fn audit(&self) -> Option<(Message, Vec<Subject>)>;
     /// Its approximate encoded size.
     fn size_bytes(&self) -> usize;
-    /// Roughly how many groups, sessions and keys it reads or changes.
-    fn effort(&self, state: &State) -> usize;
-    /// Makes the change. A refusal changes nothing.
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome;
+}
+
+impl Command {
+    /// The command of a subsystem that this one wraps.
+    pub(crate) fn subcommand(&self) -> Option<&dyn Subcommand> {
+        match self {
+            Self::Shards(command) => Some(command),
+            Self::Operations(command) => Some(command),
+            Self::Names(command) => Some(command),
+            Self::Overload(command) => Some(command),
+            Self::Divergences(command) => Some(command),
+            Self::Audit(command) => Some(command),
+            _ => None,
+        }
+    }
 }
 
 /// Whether an alarm is raised or cleared.

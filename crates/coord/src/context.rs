@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use quorate_types::{DirectiveKind, GroupName};
+use quorate_record::{Change, Subject};
+use quorate_text::Message;
+use quorate_types::{Cause, DirectiveKind, GroupName, NodeName, OperationNumber};
 
-use crate::audit::Notes;
 use crate::event::Event;
 use crate::groups::GroupId;
 use crate::groups::set::GroupSet;
+use crate::groups::shard_facts::GroupNotice;
 
 /// What one apply collects.
 pub(crate) struct Context<'a> {
@@ -23,6 +25,10 @@ pub(crate) struct Context<'a> {
     pub(crate) moved: Vec<GroupId>,
     /// Groups whose keys are to be deleted.
     pub(crate) gone: Vec<GroupName>,
+    /// What shards have yet to learn about their groups.
+    pub(crate) notices: Vec<(GroupId, GroupNotice)>,
+    /// Operations that have paused, which outdates the orders about them that wait for approvals.
+    pub(crate) paused: Vec<OperationNumber>,
     /// Shards whose nodes are to get new assignments.
     pub(crate) reassigned: GroupSet,
     /// Whether operations changed, so that their next steps may begin.
@@ -42,6 +48,8 @@ impl<'a> Context<'a> {
             heirs: Vec::new(),
             moved: Vec::new(),
             gone: Vec::new(),
+            notices: Vec::new(),
+            paused: Vec::new(),
             reassigned: GroupSet::default(),
             drives: false,
             directed: None,
@@ -60,4 +68,25 @@ impl<'a> Context<'a> {
         self.changed = true;
         self.events.push(event);
     }
+}
+
+/// What an apply notes for the audit log, beside its events.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    /// How many events there were before it.
+    pub(crate) events_begun: usize,
+    /// The revision of the key space before it.
+    pub(crate) keys_begun: u64,
+    /// Whether changes were recorded before it.
+    pub(crate) was_on: bool,
+    /// Nodes whose sessions ended.
+    pub(crate) ended: Vec<(NodeName, Cause)>,
+    /// The command, described before it changed the state.
+    pub(crate) order: Option<(Message, Vec<Subject>)>,
+    /// The change that the last missing approval made.
+    pub(crate) made: Option<Change>,
+    /// Steps of operations that ended, and operations.
+    pub(crate) steps: Vec<Change>,
+    /// The first event of the background work after the command, such as spreading leaders.
+    pub(crate) background_from: Option<usize>,
 }

@@ -13,19 +13,20 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::access::Roles;
 use crate::access::owners::Name;
-use crate::access::permissions::Needs;
+use crate::command::permissions::Needs;
 use crate::command::{Envelope, Subcommand, validate};
 use crate::context::Context;
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::reply::{Outcome, Rejection, done};
 
 /// So many fit into one answer. The oldest closed one makes room for a new one.
 const DIVERGENCES_MAX: usize = 2_000;
 
+/// The open divergences, and the latest closed ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DivergenceStore {
+pub struct DivergenceStore {
     by_id: BTreeMap<u64, Arc<Divergence>>,
 }
 
@@ -33,7 +34,8 @@ impl DivergenceStore {
     /// For a restore. Nodes report their open tails again, and old orders must not be repeated.
     /// Closed divergences stay, so that a late copy is not merged without its ledger.
     pub(crate) fn forget_open(&mut self) {
-        self.by_id.retain(|_, it| !it.tail.state.is_open());
+        self.by_id
+            .retain(|_, divergence| !divergence.tail.state.is_open());
     }
 
     fn report(&mut self, tail: &TailReport, at: WallTime) -> Result<(), Rejection> {
@@ -43,14 +45,14 @@ impl DivergenceStore {
         if let Some(known) = self
             .by_id
             .values_mut()
-            .find(|it| it.tail.is_same_tail(tail))
+            .find(|divergence| divergence.tail.is_same_tail(tail))
         {
             let known = Arc::make_mut(known);
             // A node that has not heard of `Abandon` does not open it again.
             if known.tail.state.is_open() || !tail.state.is_open() {
                 known
                     .order
-                    .take_if(|it| it.1 == tail.answered || !tail.state.is_open());
+                    .take_if(|order| order.1 == tail.answered || !tail.state.is_open());
                 known.tail = tail.clone();
             } else {
                 // A merge may have started just before `Abandon`, so keep its ledger id.
@@ -62,9 +64,12 @@ impl DivergenceStore {
             .by_id
             .keys()
             .next_back()
-            .map_or(1, |it| it.saturating_add(1));
+            .map_or(1, |last| last.saturating_add(1));
         if self.by_id.len() >= DIVERGENCES_MAX {
-            let closed = self.by_id.iter().find(|(_, it)| !it.tail.state.is_open());
+            let closed = self
+                .by_id
+                .iter()
+                .find(|(_, divergence)| !divergence.tail.state.is_open());
             match closed.map(|(id, _)| *id) {
                 Some(closed) => drop(self.by_id.remove(&closed)),
                 None => validate::at_most(
@@ -89,7 +94,7 @@ impl DivergenceStore {
         let found = self
             .by_id
             .get_mut(&id)
-            .filter(|it| it.tail.shard.name == *shard);
+            .filter(|divergence| divergence.tail.shard.name == *shard);
         let found = Arc::make_mut(found.ok_or(Message::NoSuchDivergence)?);
         let state = found.tail.state;
         let needs_writes = matches!(order, DivergenceOrder::DryRun | DivergenceOrder::Merge);
@@ -191,36 +196,39 @@ impl Subcommand for DivergenceCommand {
             Self::Steer { shard, .. } => 16 + shard.as_str().len(),
         }
     }
+}
 
-    fn effort(&self, _: &State) -> usize {
-        1
-    }
-
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+impl DivergenceCommand {
+    pub(crate) fn apply(
+        &self,
+        store: &mut Arc<DivergenceStore>,
+        roles: Roles<'_>,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+    ) -> Outcome {
         match self {
             Self::Report(tail) => {
-                state.check_owner(&Name::Node(tail.node.clone()), &envelope.principal)?;
-                Arc::make_mut(&mut state.divergences).report(tail, envelope.wall)?;
+                roles.check_owner(&Name::Node(tail.node.clone()), &envelope.principal)?;
+                Arc::make_mut(store).report(tail, envelope.wall)?;
             }
             Self::Steer { id, shard, order } => {
-                let revision = state.revision().next();
-                let steered =
-                    Arc::make_mut(&mut state.divergences).steer(*id, shard, *order, revision);
+                let revision = roles.now.revision_next();
+                let steered = Arc::make_mut(store).steer(*id, shard, *order, revision);
                 steered.map_err(|why| Rejection::CannotSteerDivergence {
                     id: *id,
-                    why: state.text(why),
+                    why: roles.now.text(why),
                 })?;
             }
         }
         cx.changed = true;
-        State::done()
+        done()
     }
 }
 
-impl State {
+impl DivergenceStore {
     /// The open divergences and the latest closed ones, the oldest first.
-    pub fn divergences(&self) -> impl Iterator<Item = &Divergence> {
-        self.divergences.by_id.values().map(Arc::as_ref)
+    pub fn iter(&self) -> impl Iterator<Item = &Divergence> {
+        self.by_id.values().map(Arc::as_ref)
     }
 }
 

@@ -1,16 +1,19 @@
 //! Groups: their contenders, elections, tenures and handovers.
 
 pub(crate) mod alike;
-mod commands;
+pub(crate) mod commands;
 pub(crate) mod contract;
 mod deadline;
 pub(crate) mod depose;
 pub(crate) mod elect;
+pub(crate) mod eligibility;
 pub(crate) mod explain;
 pub(crate) mod footprint;
 pub(crate) mod group;
+mod handles;
 pub(crate) mod handover;
 pub(crate) mod keys;
+mod level2;
 pub(crate) mod lifecycle;
 pub(crate) mod loss;
 pub(crate) mod map;
@@ -21,10 +24,13 @@ mod releases;
 mod report;
 mod seats;
 pub(crate) mod set;
+pub(crate) mod shard_facts;
 pub(crate) mod spread;
 pub(crate) mod standing;
 pub(crate) mod stored;
+mod succession;
 pub(crate) mod tally;
+mod verdict;
 pub(crate) mod voters;
 
 use std::sync::Arc;
@@ -39,7 +45,10 @@ use self::map::GroupMap;
 use self::set::GroupSet;
 use self::spread::{Balance, Sweep};
 use crate::context::Context;
-use crate::state::State;
+use crate::kv::KvStore;
+
+pub use handles::GroupReader;
+pub(crate) use handles::GroupWriter;
 
 /// A group's number, never reused. Indexes use it, since it is cheaper than a name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -76,10 +85,12 @@ struct Derived {
     phases: [usize; Phase::ALL.len()],
 }
 
+/// The groups, with their indexes.
+///
 /// # Invariants
 /// - `derived`, every node's `load` and the keys below `/quorate/` match the groups.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupStore {
+pub struct GroupStore {
     last: GroupId,
     by_id: GroupMap,
     balance: Balance,
@@ -92,30 +103,30 @@ pub(crate) struct GroupStore {
     alike: Alike,
 }
 
-impl State {
+impl GroupStore {
     /// A group.
     #[must_use]
-    pub fn group(&self, name: &GroupName) -> Option<&Group> {
-        let id = self.groups.derived.names.get(name)?;
-        self.group_by(*id)
+    pub fn get(&self, name: &GroupName) -> Option<&Group> {
+        let id = self.derived.names.get(name)?;
+        self.try_by_id(*id)
     }
 
     /// All groups, by name.
-    pub fn groups(&self) -> impl Iterator<Item = &Group> {
-        self.groups.derived.names.values().map(|id| self.by_id(*id))
+    pub fn iter(&self) -> impl Iterator<Item = &Group> {
+        self.derived.names.values().map(|id| self.by_id(*id))
     }
 
     /// The groups whose names start with `prefix`, by name.
-    pub fn groups_with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Group> {
+    pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Group> {
         // No name starts with an invalid prefix, unless it is empty. Neither needs a seek.
         let from = GroupName::new(prefix).ok();
         let all = from
             .is_none()
-            .then(|| self.groups.derived.names.iter())
+            .then(|| self.derived.names.iter())
             .into_iter()
             .flatten();
         let ranged = from
-            .map(|from| self.groups.derived.names.range(from..))
+            .map(|from| self.derived.names.range(from..))
             .into_iter()
             .flatten();
         all.chain(ranged)
@@ -124,7 +135,7 @@ impl State {
     }
 
     /// The groups after `after` whose names start with `prefix`, without reading those before.
-    pub fn groups_after<'a>(
+    pub fn after<'a>(
         &'a self,
         prefix: &'a str,
         after: Option<&'a GroupName>,
@@ -137,8 +148,7 @@ impl State {
             (None, Some(start)) => Bound::Included(start.clone()),
             (None, None) => Bound::Unbounded,
         };
-        self.groups
-            .derived
+        self.derived
             .names
             .range((bound, Bound::Unbounded))
             .take_while(move |(name, _)| name.as_str().starts_with(prefix))
@@ -147,20 +157,19 @@ impl State {
 
     /// The number of groups.
     #[must_use]
-    pub fn group_count(&self) -> usize {
-        self.groups.by_id.len()
+    pub fn count(&self) -> usize {
+        self.by_id.len()
     }
 
     /// The number of groups in a phase, without a look at each.
     #[must_use]
-    pub fn group_count_in(&self, phase: Phase) -> usize {
-        self.groups.derived.phases[phase as usize]
+    pub fn count_in(&self, phase: Phase) -> usize {
+        self.derived.phases[phase as usize]
     }
 
     /// The groups that a session holds: prepares, leads, or is to release. In order of creation.
-    pub fn groups_held(&self, session: SessionId) -> impl Iterator<Item = &Group> {
-        self.groups
-            .derived
+    pub fn held_by(&self, session: SessionId) -> impl Iterator<Item = &Group> {
+        self.derived
             .seats
             .get(&session)
             .into_iter()
@@ -169,9 +178,8 @@ impl State {
     }
 
     /// The groups that a session contends for, in order of creation.
-    pub fn groups_contended(&self, session: SessionId) -> impl Iterator<Item = &Group> {
-        self.groups
-            .derived
+    pub fn contended_by(&self, session: SessionId) -> impl Iterator<Item = &Group> {
+        self.derived
             .seats
             .get(&session)
             .into_iter()
@@ -180,38 +188,38 @@ impl State {
     }
 
     /// The group with an id that may be out of date.
-    pub(crate) fn group_by(&self, id: GroupId) -> Option<&Group> {
-        self.groups.by_id.get(id).map(Arc::as_ref)
+    pub(crate) fn try_by_id(&self, id: GroupId) -> Option<&Group> {
+        self.by_id.get(id).map(Arc::as_ref)
     }
 
     /// The group with an id from an index.
     pub(crate) fn by_id(&self, id: GroupId) -> &Group {
-        self.groups.by_id.get(id).expect("an indexed group exists")
+        self.by_id.get(id).expect("an indexed group exists")
     }
 
     /// Until this cluster time no group gets a leader.
     #[must_use]
     pub fn granting_from(&self) -> ClusterTime {
-        self.groups.granting_from
+        self.granting_from
     }
 
-    pub(crate) fn group_id(&self, name: &GroupName) -> Option<GroupId> {
-        self.groups.derived.names.get(name).copied()
+    pub(crate) fn id_of(&self, name: &GroupName) -> Option<GroupId> {
+        self.derived.names.get(name).copied()
     }
 
     /// When each group with a timer is due, the earliest first.
-    pub(crate) fn group_deadlines(&self) -> impl Iterator<Item = ClusterTime> {
-        self.groups.derived.timers.iter().map(|(at, _)| *at)
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = ClusterTime> {
+        self.derived.timers.iter().map(|(at, _)| *at)
     }
 
-    pub(crate) fn first_group_deadline(&self) -> Option<ClusterTime> {
-        self.groups.derived.timers.get_min().map(|(at, _)| *at)
+    pub(crate) fn first_deadline(&self) -> Option<ClusterTime> {
+        self.derived.timers.get_min().map(|(at, _)| *at)
     }
 
     /// Publishes what changed at this revision as the groups' keys.
-    pub(crate) fn finish_groups(&mut self, cx: &mut Context<'_>) {
-        self.write_group_keys(cx);
+    pub(crate) fn finish(&mut self, cx: &mut Context<'_>, kv: &mut KvStore) {
+        self.write_group_keys(cx, kv);
         // Changes at the next revision differ from these.
-        self.groups.alike.forget();
+        self.alike.forget();
     }
 }

@@ -6,8 +6,8 @@
 
 mod auth;
 mod blob;
-pub(crate) mod commands;
 mod error;
+pub(crate) mod group_key;
 mod request;
 mod value;
 mod weight;
@@ -15,7 +15,7 @@ mod weight;
 mod check;
 mod store;
 
-mod compact;
+pub(crate) mod compact;
 pub(crate) mod effort;
 mod hash;
 mod history;

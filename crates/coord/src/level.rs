@@ -5,13 +5,11 @@
 //! behaviour belong to that level. CONTRIBUTING.md, "Commands, fields and formats", says how to add
 //! to it.
 
-use quorate_text::{Message, Quantity, Text};
-use quorate_types::FeatureLevel;
+use quorate_text::{Message, Text};
+use quorate_types::{ClusterTime, FeatureLevel, Revision};
 
-use crate::command::{Command, Subcommand, validate};
-use crate::context::Context;
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::command::{Command, Subcommand};
+use crate::reply::excerpt;
 
 /// The level at which every cluster begins.
 pub const FEATURE_LEVEL_FIRST: FeatureLevel = FeatureLevel(1);
@@ -237,48 +235,40 @@ impl Command {
     }
 }
 
-impl State {
-    /// The level in force, which decides how entries are applied, and what may be written and sent.
-    #[must_use]
-    pub fn feature_level(&self) -> FeatureLevel {
-        self.feature_level
+/// The time, revision, level and mode of a version of the state. Every subsystem may read them.
+#[derive(Clone, Copy, Debug)]
+pub struct Now {
+    pub(crate) time: ClusterTime,
+    pub(crate) revision: Revision,
+    pub(crate) level: FeatureLevel,
+    /// Whether rebalancing, spreading and operations wait because of overload.
+    pub(crate) is_degraded: bool,
+    pub(crate) mode_changed_at: ClusterTime,
+}
+
+impl Now {
+    pub(crate) fn has(self, rule: Rule) -> bool {
+        rule.holds_at(self.level)
     }
 
-    /// Records the level that the log has reached. Only for a witness, which applies no commands.
-    pub fn note_feature_level(&mut self, level: FeatureLevel) {
-        self.feature_level = self.feature_level.max(level);
+    /// The revision that this apply's changes will get.
+    pub(crate) fn revision_next(self) -> Revision {
+        self.revision.next()
     }
 
     /// A message in the form that the level in force stores.
-    pub(crate) fn text(&self, message: Message) -> Text {
+    pub(crate) fn text(self, message: Message) -> Text {
         let mut text = Text::from(message);
-        text.adapt_to(self.feature_level);
+        text.adapt_to(self.level);
         text
     }
 
-    /// Whether a rule is in force.
-    #[must_use]
-    pub fn has(&self, rule: Rule) -> bool {
-        rule.holds_at(self.feature_level)
-    }
-
-    pub(crate) fn raise_feature_level(
-        &mut self,
-        cx: &mut Context<'_>,
-        level: FeatureLevel,
-    ) -> Outcome {
-        validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
-        // It never falls: an earlier leader's raise may be applied after a later one's.
-        let had_planners = self.has(Rule::Planners);
-        self.note_feature_level(level);
-        if self.has(Rule::Planners) && !had_planners {
-            self.adopt_operations(cx);
+    /// The [`excerpt`] of a label for a refusal. Level 2 stores the whole label.
+    pub(crate) fn excerpt(self, label: &str) -> String {
+        if self.has(Rule::SizeLimits) {
+            excerpt(label)
+        } else {
+            label.to_owned()
         }
-        if self.has(Rule::Planners) {
-            self.retire_level2_timers(cx);
-            self.claim_live_names();
-            self.extend_key_history();
-        }
-        Self::done()
     }
 }

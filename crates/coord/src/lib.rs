@@ -10,14 +10,17 @@ mod audit;
 mod command;
 mod context;
 mod divergences;
+mod draft;
 mod event;
 mod groups;
 pub mod kv;
 mod level;
 mod members;
+mod nodes;
 mod operations;
 mod overload;
 mod plan;
+mod policy;
 mod reply;
 mod sessions;
 mod shards;
@@ -32,42 +35,50 @@ pub use access::approvals::{
     WaitingChange,
 };
 pub use access::owners::NameCommand;
-pub use access::{ANONYMOUS, AccessChange, SERVERS};
+pub use access::{ANONYMOUS, AccessChange, AccessStore, Roles, SERVERS};
+pub use audit::RecordStore;
 pub use audit::command::AuditCommand;
 pub use audit::item::RecordedItem;
+pub use audit::orders::AuditReader;
 pub use command::validate::{DEADLINE_MS_MAX, PREFER_MAX};
 pub use command::{AlarmAction, AlarmKind, Command, Envelope, RequestKey};
-pub use divergences::DivergenceCommand;
+pub use divergences::{DivergenceCommand, DivergenceStore};
 pub use event::{Event, SharedDirective, TenureOf};
 pub use groups::contract::{CONTRACT_VERSIONS, Initiator, TRANSITIONS, Transition, is_listed};
 pub use groups::depose::REPORTS_KEPT_MAX;
-pub use groups::elect::Exclusion;
-pub use groups::explain::{ExplainedContender, ExplainedTenure, Explanation};
+pub use groups::{GroupReader, GroupStore};
+pub use policy::Policy;
+
+pub use draft::PlanInput;
+pub use groups::explain::{Exclusion, ExplainedContender, ExplainedTenure, Explanation};
 pub use groups::group::{
     Contender, Cooldown, Criterion, Group, GroupBody, HISTORY_MAX, PastTenure, Pending,
     PendingKind, Successor, Tenure,
 };
-pub use groups::keys::GROUP_KEYS_PREFIX;
 pub use groups::loss::BlockedGroup;
 pub use groups::spread::SPREAD_DRAINS_MAX;
 pub use groups::standing::{DirectiveCursor, Place, Standing};
 pub use groups::tally::PollBlock;
-pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Rule, format_of};
-pub use members::Election;
+pub use kv::group_key::GROUP_KEYS_PREFIX;
+pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Now, Rule, format_of};
+pub use members::{Election, MemberStore};
+pub use nodes::agents::{Agent, AgentStore, KnownAgent};
+pub use nodes::{Nodes, Outage};
 pub use operations::actions::{OperationAction, OperationActionKind};
-pub use operations::agents::{Agent, KnownAgent, Outage};
 pub use operations::command::OperationCommand;
 pub use operations::progress::{OperationProgress, StepRecord};
 pub use operations::steps::Steps;
-pub use operations::{OPERATIONS_MAX, Operation, STEPS_MAX, Step, StepPhase};
+pub use operations::{
+    OPERATIONS_MAX, Operation, OperationReader, OperationStore, STEPS_MAX, Step, StepPhase,
+};
 pub use overload::{Overload, OverloadCommand, OverloadReport, SlowLeader};
-pub use plan::{Plan, PlanInput};
+pub use plan::Plan;
 pub use reply::{Outcome, Rejection, Reply};
 pub use sessions::dedup::{DEDUP_ENTRIES_MAX, DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS};
 pub use sessions::spec::{
     LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, NodeSpec, TTL_MS_MAX, TTL_MS_MIN,
 };
-pub use sessions::{Load, Node, Session};
+pub use sessions::{Load, Node, Session, SessionStore};
 pub use shards::actions::{ReplicaStep, ShardAction};
 pub use shards::changes::SetStep;
 pub use shards::command::ShardCommand;
@@ -77,7 +88,7 @@ pub use shards::sets::Membership;
 pub use shards::views::ShardPreview;
 pub use shards::{
     HOSTS_MAX, REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardAssignments, ShardHost,
-    ShardSet,
+    ShardReader, ShardSet, ShardStore,
 };
 pub use snapshot::ImageError;
 pub use snapshot::restore::{RECOVERED_KEYS_PREFIX, RESTORE_RAISE, Restore};

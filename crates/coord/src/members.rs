@@ -1,14 +1,12 @@
 //! What the state knows of servers: their public keys, and the votes that elected the last leader.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use quorate_keys::{PublicKey, Signature, Vote};
 use quorate_types::{ReplicaId, Term};
 use serde::{Deserialize, Serialize};
 
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::reply::{Outcome, done};
 
 /// An election of the backbone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,29 +41,28 @@ impl Election {
     }
 }
 
+/// The servers' keys, and their last election.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MemberStore {
+pub struct MemberStore {
     keys: BTreeMap<ReplicaId, PublicKey>,
     election: Option<Election>,
 }
 
-impl State {
+impl MemberStore {
     /// The servers' public keys.
     #[must_use]
-    pub fn member_keys(&self) -> &BTreeMap<ReplicaId, PublicKey> {
-        &self.members.keys
+    pub fn keys(&self) -> &BTreeMap<ReplicaId, PublicKey> {
+        &self.keys
     }
 
     /// The last election. `None` until one was held at the feature level that has signed votes.
     #[must_use]
     pub fn election(&self) -> Option<&Election> {
-        self.members.election.as_ref()
+        self.election.as_ref()
     }
 
-    pub(crate) fn record_keys(&mut self, keys: &[(ReplicaId, PublicKey)]) -> Outcome {
-        Arc::make_mut(&mut self.members).keys = keys.iter().copied().collect();
-        self.extend_key_history();
-        Self::done()
+    pub(crate) fn record_keys(&mut self, keys: &[(ReplicaId, PublicKey)]) {
+        self.keys = keys.iter().copied().collect();
     }
 
     pub(crate) fn record_election(
@@ -74,11 +71,11 @@ impl State {
         leader: ReplicaId,
         votes: &[(ReplicaId, Signature)],
     ) -> Outcome {
-        Arc::make_mut(&mut self.members).election = Some(Election {
+        self.election = Some(Election {
             term,
             leader,
             votes: votes.to_vec(),
         });
-        Self::done()
+        done()
     }
 }

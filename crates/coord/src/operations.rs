@@ -7,9 +7,10 @@
 pub(crate) mod actions;
 pub(crate) mod agents;
 mod budget;
+mod claims;
 pub(crate) mod command;
-pub(crate) mod condition;
 mod explain;
+mod handles;
 mod handover;
 mod level2;
 mod liveness;
@@ -23,7 +24,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use quorate_record::Change;
 use quorate_text::{Message, Text};
 use quorate_types::{
@@ -32,14 +32,15 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::access::basis::Steered;
 use crate::context::Context;
 use crate::level::Rule;
-use crate::operations::agents::{Agent, KnownAgent};
+use crate::nodes::agents::AgentStore;
 use crate::operations::progress::{OperationProgress, StepRecord};
 use crate::operations::steps::{StepMut, Steps};
 use crate::reply::Rejection;
-use crate::state::State;
+
+pub use handles::OperationReader;
+pub(crate) use handles::OperationWriter;
 
 /// Most steps of an operation.
 pub const STEPS_MAX: usize = 10_000;
@@ -123,7 +124,7 @@ impl Step {
         }
     }
 
-    /// Whether nothing is left to do about it.
+    /// Whether it is done, undone or skipped.
     #[must_use]
     pub fn is_over(&self) -> bool {
         let phase = self.phase;
@@ -195,7 +196,7 @@ impl Operation {
     #[must_use]
     pub fn steps_skipped(&self) -> usize {
         let counts =
-            |it: &&Step| it.phase == StepPhase::Skipped && (!self.undoes || it.attempt > 0);
+            |step: &&Step| step.phase == StepPhase::Skipped && (!self.undoes || step.attempt > 0);
         self.steps.iter().filter(counts).count()
     }
 
@@ -235,20 +236,15 @@ impl Operation {
     }
 }
 
+/// The operations that run, and the latest that are over.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OperationStore {
+pub struct OperationStore {
     last: OperationNumber,
-    operations: BTreeMap<OperationNumber, Arc<Operation>>,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    agents: OrdMap<NodeName, Arc<Agent>>,
+    by_number: BTreeMap<OperationNumber, Arc<Operation>>,
+    agents: AgentStore,
     /// The revision of the last change of an order.
     ordered_at: Revision,
-    /// From level 3 on: the agents, also those that are away.
-    #[serde(skip)]
-    known_agents: OrdMap<NodeName, KnownAgent>,
-    /// From level 3 on: the nodes with a known agent whose service must be heard before it counts.
-    #[serde(skip)]
-    doubts: OrdMap<NodeName, liveness::Doubt>,
+
     /// From level 3 on: cluster time and wall time of the last order or report.
     #[serde(skip)]
     clocks: (ClusterTime, WallTime),
@@ -258,20 +254,24 @@ pub(crate) struct OperationStore {
 }
 
 impl OperationStore {
+    pub(crate) fn agents(&self) -> &AgentStore {
+        &self.agents
+    }
+
     pub(crate) fn rebuild_index(&mut self) {
-        for operation in self.operations.values_mut() {
+        for operation in self.by_number.values_mut() {
             Arc::make_mut(operation).index_places();
         }
     }
 
     /// Whether there is nothing to carry out.
     pub(crate) fn is_idle(&self) -> bool {
-        self.operations.values().all(|operation| operation.is_over)
+        self.by_number.values().all(|operation| operation.is_over)
     }
 
     pub(crate) fn check(&self, has_session: impl Fn(SessionId) -> bool) -> Result<(), String> {
         let mut busy = BTreeSet::new();
-        for (number, operation) in &self.operations {
+        for (number, operation) in &self.by_number {
             if *number > self.last
                 || operation.steps.is_empty()
                 || operation.steps.len() != operation.plan.steps().count()
@@ -288,13 +288,17 @@ impl OperationStore {
                 }
             }
         }
-        match self.agents.values().all(|agent| has_session(agent.session)) {
+        match self
+            .agents
+            .present()
+            .all(|(_, agent)| has_session(agent.session))
+        {
             true => Ok(()),
             false => Err("an agent outlived its session".into()),
         }
     }
 
-    /// For a restored cluster: it has no agents yet, and people look first.
+    /// The store after a restore: no agent is present, and all operations are paused.
     ///
     /// From level 3 on, there is an `at`, which tells agents that know of later orders to ask
     /// again. Operations can then only be cancelled: any step may have been done or undone
@@ -302,9 +306,13 @@ impl OperationStore {
     pub(crate) fn restored(&self, reason: &Text, at: Option<Revision>) -> Self {
         let mut store = self.clone();
         store.ordered_at = at.unwrap_or(store.ordered_at);
-        store.agents.clear();
+        store.agents.clear_present();
         store.barred.clear();
-        for operation in store.operations.values_mut().filter(|it| !it.is_over) {
+        for operation in store
+            .by_number
+            .values_mut()
+            .filter(|operation| !operation.is_over)
+        {
             let operation = Arc::make_mut(operation);
             operation.paused = Some(reason.clone());
             operation.progress.is_cancelled = at.is_some();
@@ -319,66 +327,62 @@ impl OperationStore {
     }
 }
 
-impl State {
+impl OperationStore {
     /// All operations that are remembered.
-    pub fn operations(&self) -> impl DoubleEndedIterator<Item = (OperationNumber, &Operation)> {
-        let operations = self.operations.operations.iter();
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (OperationNumber, &Operation)> {
+        let operations = self.by_number.iter();
         operations.map(|(number, operation)| (*number, operation.as_ref()))
     }
 
     /// When any agent's orders changed last.
     #[must_use]
     pub fn ordered_at(&self) -> Revision {
-        self.operations.ordered_at
+        self.ordered_at
     }
 
-    /// An operation that works on a group's data, if any.
-    pub(crate) fn operation_on(&self, group: &GroupName) -> Option<OperationNumber> {
-        let mut running = self.running_operations();
-        Some(running.find(|(_, it)| it.groups.contains(group))?.0)
+    fn running(&self) -> impl Iterator<Item = (OperationNumber, &Operation)> {
+        self.iter().filter(|(_, operation)| !operation.is_over)
     }
+}
 
+impl<'a> OperationReader<'a> {
     /// What the agent of a node says about the label by which an operation is limited. Each step
     /// keeps a copy, so a long value is left out. The budget then assumes that it matches.
-    fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&String> {
+    fn limit_label(&self, plan: &OperationPlan, node: &NodeName) -> Option<&'a String> {
         let (label, _) = plan.limits.per_label.as_ref()?;
-        let value = self.operations.agents.get(node)?.labels.get(label);
-        value.filter(|it| it.len() <= NAME_BYTES_MAX || !self.has(Rule::SizeLimits))
+        let value = self.operations.agents.present_on(node)?.labels.get(label);
+        value.filter(|value| value.len() <= NAME_BYTES_MAX || !self.now.has(Rule::SizeLimits))
     }
+}
 
+impl OperationWriter<'_> {
     /// Marks the operations as changed, which wakes their agents.
     pub(crate) fn touch_operations(&mut self, cx: &mut Context<'_>) {
-        let now = self.revision_next();
-        Arc::make_mut(&mut self.operations).ordered_at = now;
+        let now = self.now.revision_next();
+        Arc::make_mut(self.operations).ordered_at = now;
         cx.changed = true;
         cx.drives = true;
     }
 
     fn operation_mut(&mut self, number: OperationNumber) -> Result<&mut Operation, Rejection> {
-        let store = Arc::make_mut(&mut self.operations);
-        let operation = store.operations.get_mut(&number);
-        let operation = operation.filter(|it| !it.is_over);
+        let store = Arc::make_mut(self.operations);
+        let operation = store.by_number.get_mut(&number);
+        let operation = operation.filter(|operation| !operation.is_over);
         operation
             .map(Arc::make_mut)
             .ok_or(Rejection::UnknownOperation { operation: number })
     }
 
     fn step_mut(&mut self, number: OperationNumber, at: usize) -> StepMut<'_> {
-        let operation = Arc::make_mut(&mut self.operations)
-            .operations
-            .get_mut(&number);
+        let operation = Arc::make_mut(self.operations).by_number.get_mut(&number);
         Arc::make_mut(operation.expect("the caller knows the operation"))
             .steps
             .edit(at)
     }
 
-    fn running_operations(&self) -> impl Iterator<Item = (OperationNumber, &Operation)> {
-        self.operations().filter(|(_, it)| !it.is_over)
-    }
-
     fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
-        self.drop_waiting_orders(Steered::Operation(number));
-        let paused = self.text(why.clone());
+        cx.paused.push(number);
+        let paused = self.now.text(why.clone());
         let operation = self.operation_mut(number).expect("it is under way");
         operation.paused = Some(paused);
         let what = Message::OperationPaused {
@@ -401,7 +405,7 @@ impl State {
         let (skipped, undoes) = (found.steps_skipped(), found.undoes);
         let what = if found.progress.is_cancelled {
             Message::OperationCancelled { operation, title }
-        } else if skipped > 0 && self.has(Rule::StepRecords) {
+        } else if skipped > 0 && self.now.has(Rule::StepRecords) {
             Message::OperationEndedWithSkips {
                 operation,
                 title,

@@ -4,19 +4,18 @@
 //! one mode.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use quorate_record::Subject;
 use quorate_text::{Message, Quantity};
 use quorate_types::{Action, ClusterMode, ClusterTime, FeatureLevel, Principal, ReplicaId};
 use serde::{Deserialize, Serialize};
 
-use crate::access::permissions::Needs;
-use crate::command::{Envelope, Subcommand, validate};
+use crate::command::permissions::Needs;
+use crate::command::{Subcommand, validate};
 use crate::context::Context;
+use crate::kv::KvStore;
 use crate::level::Rule;
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::reply::{Outcome, done};
 
 /// An overloaded server repeats its report this often.
 const RENEW_MS: u64 = 2_000;
@@ -32,7 +31,7 @@ pub struct OverloadReport {
     renewed_at: ClusterTime,
 }
 
-/// A leader's word that it is slow.
+/// A leader's report that it is slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlowLeader {
     /// The leader.
@@ -85,7 +84,7 @@ impl Overload {
                 Some(OverloadCommand::Renew { server, why })
             }
             _ => (self.reports.iter())
-                .find(|(_, it)| leads && age_ms(it) >= STALE_MS)
+                .find(|(_, report)| leads && age_ms(report) >= STALE_MS)
                 .map(|(&server, _)| OverloadCommand::End { server }),
         }
     }
@@ -187,17 +186,17 @@ impl Subcommand for OverloadCommand {
             | Self::TrimOwnKeys { .. } => 0,
         }
     }
+}
 
-    fn effort(&self, state: &State) -> usize {
-        match self {
-            Self::TrimOwnKeys { before } => 1 + state.kv.trim_effort(*before),
-            _ => 1,
-        }
-    }
-
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
-        let (before, now) = (state.overload.mode(), state.cluster_time);
-        let overload = Arc::make_mut(&mut state.overload);
+impl OverloadCommand {
+    pub(crate) fn apply(
+        &self,
+        overload: &mut Overload,
+        kv: &mut KvStore,
+        cx: &mut Context<'_>,
+        (now, caller): (ClusterTime, &Principal),
+    ) -> Outcome {
+        let before = overload.mode();
         match self.clone() {
             Self::Renew { server, .. } if !overload.reports.contains_key(&server) => {}
             Self::Begin { server, why } | Self::Renew { server, why } => {
@@ -212,8 +211,8 @@ impl Subcommand for OverloadCommand {
                     at: now,
                 });
             }
-            Self::TrimOwnKeys { before } => state.kv.trim(before),
-            Self::Pin(mode) => overload.pin = mode.map(|it| (it, envelope.principal.clone())),
+            Self::TrimOwnKeys { before } => kv.trim(before),
+            Self::Pin(mode) => overload.pin = mode.map(|mode| (mode, caller.clone())),
             Self::LimitRate {
                 user,
                 per_second: 0,
@@ -229,19 +228,6 @@ impl Subcommand for OverloadCommand {
             overload.changed_at = now;
         }
         cx.changed = true;
-        State::done()
-    }
-}
-
-impl State {
-    /// The mode, its reasons, and the rate limits.
-    #[must_use]
-    pub fn overload(&self) -> &Overload {
-        &self.overload
-    }
-
-    /// Whether rebalancing, spreading and operations wait.
-    pub(crate) fn is_degraded(&self) -> bool {
-        self.overload.mode() == ClusterMode::Degraded
+        done()
     }
 }

@@ -8,8 +8,6 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{AuthError, KvError, KvOpReply};
-use crate::level::Rule;
-use crate::state::State;
 
 /// How much of a label a message repeats.
 const EXCERPT_BYTES: usize = 100;
@@ -359,12 +357,38 @@ fn show(text: &Text) -> String {
     text.render()
 }
 
+/// The reply of a command that took effect or had nothing to change; `apply` sets the revision.
+pub(crate) fn done() -> Outcome {
+    Ok(Reply::Done {
+        revision: Revision::ZERO,
+    })
+}
+
+/// The reply of a batch, with the positions of its refused items.
+pub(crate) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
+    if refused.is_empty() {
+        return done();
+    }
+    Ok(Reply::Partly {
+        revision: Revision::ZERO,
+        refused,
+    })
+}
+
+/// The reply of a command that has begun so many moves, or taken so many actions.
+pub(crate) fn moving(moves: usize) -> Outcome {
+    Ok(Reply::Moving {
+        revision: Revision::ZERO,
+        moves: moves as u32,
+    })
+}
+
 /// Converts the texts of a new outcome to the form that this level stores and sends.
 pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
     match outcome {
         Err(rejection) => rejection.adapt_to(level),
         Ok(Reply::Partly { refused, .. }) => {
-            refused.iter_mut().for_each(|(_, it)| it.adapt_to(level));
+            refused.iter_mut().for_each(|(_, why)| why.adapt_to(level));
         }
         Ok(_) => {}
     }
@@ -375,16 +399,6 @@ pub(crate) fn excerpt(label: &str) -> String {
     match label.len() <= EXCERPT_BYTES {
         true => label.to_owned(),
         false => format!("{}...", &label[..label.floor_char_boundary(EXCERPT_BYTES)]),
-    }
-}
-
-impl State {
-    /// The [`excerpt`] for a refusal. Level 2 stores the whole label.
-    pub(crate) fn excerpt(&self, label: &str) -> String {
-        match self.has(Rule::SizeLimits) {
-            true => excerpt(label),
-            false => label.to_owned(),
-        }
     }
 }
 

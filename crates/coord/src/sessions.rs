@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use quorate_types::{
-    ClusterTime, DirectiveSeq, NodeAdmission, NodeName, Principal, SessionId, SessionKey,
+    ClusterTime, DirectiveSeq, NodeAdmission, NodeName, Principal, Revision, SessionId, SessionKey,
 };
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,6 @@ use self::dedup::Dedup;
 use self::spec::NodeSpec;
 use crate::command::RequestKey;
 use crate::reply::Outcome;
-use crate::state::State;
 
 /// A node's liveness, and the last of its requests.
 ///
@@ -101,8 +100,9 @@ impl Node {
     }
 }
 
+/// Sessions, their nodes, and the outcomes of recent requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct SessionStore {
+pub struct SessionStore {
     last: SessionId,
     by_id: OrdMap<SessionId, Arc<Session>>,
     nodes: OrdMap<NodeName, Arc<Node>>,
@@ -116,33 +116,33 @@ impl SessionStore {
     }
 }
 
-impl State {
+impl SessionStore {
     /// A session.
     #[must_use]
-    pub fn session(&self, id: SessionId) -> Option<&Session> {
-        self.sessions.by_id.get(&id).map(Arc::as_ref)
+    pub fn get(&self, id: SessionId) -> Option<&Session> {
+        self.by_id.get(&id).map(Arc::as_ref)
     }
 
     /// All sessions, by id.
-    pub fn sessions(&self) -> impl Iterator<Item = &Session> {
-        self.sessions.by_id.values().map(Arc::as_ref)
+    pub fn iter(&self) -> impl Iterator<Item = &Session> {
+        self.by_id.values().map(Arc::as_ref)
     }
 
     /// The number of sessions.
     #[must_use]
-    pub fn session_count(&self) -> usize {
-        self.sessions.by_id.len()
+    pub fn count(&self) -> usize {
+        self.by_id.len()
     }
 
     /// A node: live, or remembered as cordoned or draining.
     #[must_use]
     pub fn node(&self, name: &NodeName) -> Option<&Node> {
-        self.sessions.nodes.get(name).map(Arc::as_ref)
+        self.nodes.get(name).map(Arc::as_ref)
     }
 
     /// All nodes, by name.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
-        self.sessions.nodes.values().map(Arc::as_ref)
+        self.nodes.values().map(Arc::as_ref)
     }
 
     /// The outcome of a request that was already applied.
@@ -152,26 +152,26 @@ impl State {
             RequestKey::Internal | RequestKey::Unkeyed => None,
             RequestKey::Session { session, seq } => {
                 let found = self
-                    .session(session.id)
+                    .get(session.id)
                     .filter(|s| s.key == *session && s.request_seq == *seq)?;
                 found.request_outcome.as_deref()
             }
-            RequestKey::Caller(id) => self.sessions.dedup.outcome(*id),
+            RequestKey::Caller(id) => self.dedup.outcome(*id),
         }
     }
 
     /// The session, if it lives and is the one meant.
     pub(crate) fn live(&self, key: SessionKey) -> Option<&Session> {
-        self.session(key.id).filter(|s| s.key == key)
+        self.get(key.id).filter(|s| s.key == key)
     }
 
     pub(crate) fn set_session_user(&mut self, id: SessionId, user: &Principal) {
-        Arc::make_mut(&mut self.sessions.by_id[&id]).principal = user.clone();
+        Arc::make_mut(&mut self.by_id[&id]).principal = user.clone();
     }
 
     /// Numbers the next directive to a session, if it lives.
     pub(crate) fn next_directive(&mut self, id: SessionId) -> Option<(SessionKey, DirectiveSeq)> {
-        let session = Arc::make_mut(self.sessions.by_id.get_mut(&id)?);
+        let session = Arc::make_mut(self.by_id.get_mut(&id)?);
         session.directive_seq = session.directive_seq.next();
         Some((session.key, session.directive_seq))
     }
@@ -179,7 +179,6 @@ impl State {
     /// Changes a node's load, which the groups count.
     pub(crate) fn edit_load(&mut self, name: &NodeName, change: impl FnOnce(&mut Load)) {
         let node = self
-            .sessions
             .nodes
             .get_mut(name)
             .expect("a node that carries something exists");
@@ -188,15 +187,32 @@ impl State {
 
     /// Sets a known node's admission. A node without a session is forgotten once it is open.
     pub(crate) fn set_admission(&mut self, name: &NodeName, admission: NodeAdmission) {
-        let node = self
-            .sessions
-            .nodes
-            .get_mut(name)
-            .expect("the caller knows the node");
+        let node = self.nodes.get_mut(name).expect("the caller knows the node");
         if node.session.is_none() && admission == NodeAdmission::Open {
-            self.sessions.nodes.remove(name);
+            self.nodes.remove(name);
         } else {
             Arc::make_mut(node).admission = admission;
         }
+    }
+
+    /// The name of a session's node.
+    pub(crate) fn node_name(&self, id: SessionId) -> Option<&NodeName> {
+        self.get(id)?.node.as_ref()
+    }
+
+    /// The session of a node, unless it has none or that is just ending.
+    pub(crate) fn of_node(&self, node: &NodeName) -> Option<&Session> {
+        self.get(self.session_of(node)?)
+    }
+
+    /// The id of a node's session.
+    pub(crate) fn session_of(&self, node: &NodeName) -> Option<SessionId> {
+        self.node(node)?.session
+    }
+
+    /// The revision at which a node's service opened its session.
+    #[must_use]
+    pub fn service_start(&self, node: &NodeName) -> Option<Revision> {
+        Some(self.of_node(node)?.key.created)
     }
 }

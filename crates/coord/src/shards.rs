@@ -4,10 +4,12 @@
 //! and carries on moves by proposing `actions`, which apply validates.
 
 pub(crate) mod actions;
+mod boundary;
 pub(crate) mod changes;
 pub(crate) mod command;
 mod directives;
 mod flapping;
+mod handles;
 pub(crate) mod health;
 mod hosts;
 mod index;
@@ -35,13 +37,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::level::Rule;
+use crate::level::{Now, Rule};
 use crate::reply::Rejection;
 use crate::shards::flapping::HostLosses;
 use crate::shards::index::Index;
 use crate::shards::requests::Requests;
 use crate::shards::sets::SetStore;
-use crate::state::State;
+
+pub use handles::ShardReader;
+pub(crate) use handles::ShardWriter;
 
 /// Most shards of a set.
 pub const SHARDS_MAX: u32 = 10_000;
@@ -51,7 +55,7 @@ pub const REPLICAS_MAX: u32 = 16;
 /// Most nodes that host shards.
 pub const HOSTS_MAX: usize = 1_000;
 
-/// Where a replica stands on its way.
+/// A replica's phase, from its placement to its removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaPhase {
     /// It waits until its node loads fewer others.
@@ -63,7 +67,7 @@ pub enum ReplicaPhase {
     },
     /// It has caught up. Its node may be away.
     Hosted,
-    /// It goes once the others suffice.
+    /// It is removed once enough other replicas can lead.
     Surplus,
     /// Its node hands over, and then forgets it.
     Leaving,
@@ -125,7 +129,7 @@ impl Shard {
         wanted.map(|replica| &replica.node)
     }
 
-    /// Whether a replica of it is on its way, or its data.
+    /// Whether a replica is being added or removed, or the shard is merging.
     #[must_use]
     pub fn is_moving(&self) -> bool {
         !self.is_hosted() || self.merges_into.is_some()
@@ -162,7 +166,7 @@ pub struct ShardHost {
     pub sets: BTreeSet<GroupName>,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// How much it can carry, next to the others.
+    /// Its capacity relative to other hosts.
     pub weight: u32,
     /// Since when it has no session.
     pub away_since: Option<ClusterTime>,
@@ -183,13 +187,15 @@ pub struct ShardAssignments {
     pub revision: Revision,
 }
 
+/// The shards, their sets and their hosts.
+///
 /// # Invariants
 /// - `moving` has the shards for which [`Shard::is_moving`] holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ShardStore {
+pub struct ShardStore {
     sets: BTreeMap<GroupName, Arc<ShardSet>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    shards: OrdMap<GroupId, Arc<Shard>>,
+    by_id: OrdMap<GroupId, Arc<Shard>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     hosts: OrdMap<NodeName, Arc<ShardHost>>,
     #[serde(deserialize_with = "crate::snapshot::bounded::set")]
@@ -243,8 +249,8 @@ impl ShardStore {
     }
 
     pub(crate) fn check(&self, has_group: impl Fn(&GroupId) -> bool) -> Result<(), String> {
-        for (id, shard) in &self.shards {
-            let nodes: BTreeSet<_> = shard.replicas.iter().map(|it| &it.node).collect();
+        for (id, shard) in &self.by_id {
+            let nodes: BTreeSet<_> = shard.replicas.iter().map(|replica| &replica.node).collect();
             let is_right = self.sets.contains_key(&shard.set)
                 && has_group(id)
                 && nodes.len() == shard.replicas.len()
@@ -257,8 +263,8 @@ impl ShardStore {
         if !self.requests.sets().all(|set| self.sets.contains_key(set)) {
             return Err("a set waits for a placement and does not exist".into());
         }
-        self.replica_sets.check(&self.shards)?;
-        match self.moving.iter().all(|id| self.shards.contains_key(id)) {
+        self.replica_sets.check(&self.by_id)?;
+        match self.moving.iter().all(|id| self.by_id.contains_key(id)) {
             true => Ok(()),
             false => Err("a shard moves that does not exist".into()),
         }
@@ -275,27 +281,21 @@ impl ShardStore {
     }
 
     /// For a restored cluster: all nodes have to come back.
-    pub(crate) fn restored(&self, now: ClusterTime, has_planners: bool) -> Self {
+    pub(crate) fn restored(&self, now: Now) -> Self {
         let mut store = self.clone();
         for (node, mut host) in self.hosts.clone() {
-            Arc::make_mut(&mut host).away_since = Some(now);
+            Arc::make_mut(&mut host).away_since = Some(now.time);
             store.hosts.insert(node, host);
         }
         for set in store.sets.values_mut().map(Arc::make_mut) {
-            if !has_planners {
-                set.plan_by(now.plus_ms(set.spec.away_max_ms));
+            if !now.has(Rule::Planners) {
+                set.plan_by(now.time.plus_ms(set.spec.away_max_ms));
             }
             set.is_restored = true;
         }
         store.replica_sets.restore();
         store.losses.clear();
         store
-    }
-}
-
-fn unknown(name: &GroupName) -> Rejection {
-    Rejection::UnknownGroup {
-        group: name.clone(),
     }
 }
 
@@ -306,63 +306,68 @@ fn cannot(name: &GroupName, why: Message) -> Rejection {
     }
 }
 
-impl State {
+impl ShardStore {
     /// The sets of shards.
-    pub fn shard_sets(&self) -> impl Iterator<Item = (&GroupName, &ShardSet)> {
-        (self.shards.sets.iter()).map(|(name, set)| (name, set.as_ref()))
-    }
-
-    fn set_mut(&mut self, name: &GroupName) -> Option<&mut ShardSet> {
-        let sets = &mut Arc::make_mut(&mut self.shards).sets;
-        sets.get_mut(name).map(Arc::make_mut)
-    }
-
-    /// All shards, each with its group's name, in order of creation.
-    pub fn shards(&self) -> impl Iterator<Item = (&GroupName, &Shard)> {
-        let shards = self.shards.shards.iter();
-        shards.map(|(id, shard)| (&self.by_id(*id).key.name, shard.as_ref()))
-    }
-
-    /// A shard by its name.
-    #[must_use]
-    pub fn shard(&self, name: &GroupName) -> Option<&Shard> {
-        let found = self.find_shard(name).ok();
-        found.map(|(_, shard)| shard.as_ref())
+    pub fn sets(&self) -> impl Iterator<Item = (&GroupName, &ShardSet)> {
+        (self.sets.iter()).map(|(name, set)| (name, set.as_ref()))
     }
 
     /// The nodes that host shards.
-    pub fn shard_hosts(&self) -> impl Iterator<Item = (&NodeName, &ShardHost)> {
-        let hosts = self.shards.hosts.iter();
+    pub fn hosts(&self) -> impl Iterator<Item = (&NodeName, &ShardHost)> {
+        let hosts = self.hosts.iter();
         hosts.map(|(name, host)| (name, host.as_ref()))
     }
 
     /// How many shards have a move, a split or a merge under way.
     #[must_use]
-    pub fn shards_moving(&self) -> usize {
-        self.shards.moving.len()
+    pub fn moving_count(&self) -> usize {
+        self.moving.len()
     }
 
-    pub(crate) fn is_shard_host(&self, node: &NodeName) -> bool {
-        self.shards.hosts.contains_key(node)
-    }
-
-    pub(crate) fn is_shard(&self, id: GroupId) -> bool {
-        self.shards.shards.contains_key(&id)
-    }
-
-    fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &Arc<Shard>), Rejection> {
-        let id = self.group_id(name).ok_or_else(|| unknown(name))?;
-        let shard = self.shards.shards.get(&id);
-        let shard = shard.ok_or_else(|| cannot(name, Message::NotAShard))?;
-        Ok((id, shard))
+    pub(crate) fn is_host(&self, node: &NodeName) -> bool {
+        self.hosts.contains_key(node)
     }
 
     /// How many replicas a shard needs before it gives one up: fewer than asked for if no more nodes
     /// can host it.
     #[must_use]
     pub fn replicas_needed(&self, shard: &Shard) -> usize {
-        let asked = self.shards.sets[&shard.set].spec.replicas as usize;
+        let asked = self.sets[&shard.set].spec.replicas as usize;
         shard.wanted().count().clamp(1, asked)
+    }
+
+    /// When the last change of any shard was.
+    #[must_use]
+    pub fn changed_at(&self) -> Revision {
+        self.changed_at
+    }
+
+    /// The number of shards.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.by_id.len()
+    }
+}
+
+impl<'a> ShardReader<'a> {
+    /// All shards, each with its group's name, in order of creation.
+    pub fn iter(self) -> impl Iterator<Item = (&'a GroupName, &'a Shard)> {
+        let shards = self.shards.by_id.iter();
+        shards.map(|(id, shard)| (&self.groups.by_id(*id).key.name, shard.as_ref()))
+    }
+
+    /// A shard by its name.
+    #[must_use]
+    pub fn shard(&self, name: &GroupName) -> Option<&'a Shard> {
+        let found = self.find_shard(name).ok();
+        found.map(|(_, shard)| shard.as_ref())
+    }
+
+    fn find_shard(&self, name: &GroupName) -> Result<(GroupId, &'a Arc<Shard>), Rejection> {
+        let id = self.groups.find_any(name)?;
+        let shard = self.shards.by_id.get(&id);
+        let shard = shard.ok_or_else(|| cannot(name, Message::NotAShard))?;
+        Ok((id, shard))
     }
 
     /// How many others must be able to lead a group before one of its nodes goes down for a while. A
@@ -371,67 +376,41 @@ impl State {
         let Ok((id, shard)) = self.find_shard(name) else {
             return 1;
         };
-        let replicas = self.replicas_needed(shard);
+        let replicas = self.shards.replicas_needed(shard);
         // Enough for a write and for a poll. If that is all, one may still go, or none could ever
         // be restarted.
         let needed = |size: usize, acks: usize| {
             let quorum = (acks + 1).max(size.saturating_sub(acks));
             quorum.min(size - 1).max(1)
         };
-        let sets = self.membership_of(id).into_iter().flat_map(|it| it.sets());
-        let needs = sets.map(|it| needed(replicas.max(it.members.len()), it.acks as usize));
+        let sets = self
+            .shards
+            .membership_of(id)
+            .into_iter()
+            .flat_map(|set| set.sets());
+        let needs = sets.map(|set| needed(replicas.max(set.members.len()), set.acks as usize));
         needs
             .max()
             .unwrap_or_else(|| needed(replicas, replicas / 2))
     }
 
     /// The shards whose slots a split or a merge is changing.
-    pub(crate) fn resharding(&self) -> BTreeSet<&GroupName> {
+    pub(crate) fn resharding(&self) -> BTreeSet<&'a GroupName> {
         let mut names = BTreeSet::new();
         for id in self.shards.index.all_linked() {
-            let shard = &self.shards.shards[&id];
+            let shard = &self.shards.by_id[&id];
             if let Some(other) = shard.merges_into.as_ref().or(shard.split_from.as_ref()) {
-                names.extend([&self.by_id(id).key.name, other]);
+                names.extend([&self.groups.by_id(id).key.name, other]);
             }
         }
         names
     }
 
-    /// Both shards of each merge, and shards that give slots away in a split. Their leadership does
-    /// not move for balance.
-    pub(crate) fn merging(&self) -> BTreeSet<GroupId> {
-        let mut merging = BTreeSet::new();
-        for id in self.shards.index.all_linked() {
-            let shard = &self.shards.shards[&id];
-            let parent = shard.split_from.as_ref().filter(|_| self.is_forming(id));
-            if let Some(other) = shard.merges_into.as_ref().or(parent) {
-                merging.insert(id);
-                merging.extend(self.group_id(other));
-            }
-        }
-        merging
-    }
-
-    /// Whether a shard waits for another node to lead it, so that both can merge.
-    pub(crate) fn merges(&self, id: GroupId) -> bool {
-        let shard = self.shards.shards.get(&id);
-        shard.is_some_and(|shard| shard.merges_into.is_some())
-    }
-
-    /// Refuses to call off a handover that a move or a merge needs.
-    pub(crate) fn check_settled(&self, id: GroupId) -> Result<(), Rejection> {
-        if !self.shards.moving.contains(&id) {
-            return Ok(());
-        }
-        let why = Message::HandoverNeeded;
-        Err(cannot(&self.by_id(id).key.name, why))
-    }
-
     /// The session of a node that contends for a shard, and whether it is about to stop.
     pub(crate) fn standing_for(&self, id: GroupId, node: &NodeName) -> Option<(SessionKey, bool)> {
-        let session = self.node(node)?.session?;
-        let contender = self.by_id(id).contenders.get(&session)?;
-        let key = self.session(session)?.key;
+        let session = self.sessions.node(node)?.session?;
+        let contender = self.groups.by_id(id).contenders.get(&session)?;
+        let key = self.sessions.get(session)?.key;
         Some((key, contender.withdrawing))
     }
 
@@ -453,24 +432,22 @@ impl State {
         session: SessionKey,
         known: Revision,
     ) -> Result<ShardAssignments, Rejection> {
-        let found = self.live(session).ok_or(Rejection::UnknownSession {
-            session: session.id,
-        })?;
+        let found = self.sessions.find(session)?;
         let node = found.node.as_ref().ok_or(Rejection::NotANode {
             session: session.id,
         })?;
         let (mut hosted, mut others) = (Vec::new(), Vec::new());
         for id in self.shards.index.changed_after(known) {
-            let (shard, group) = (&self.shards.shards[&id], self.by_id(id));
+            let (shard, group) = (&self.shards.by_id[&id], self.groups.by_id(id));
             let name = &group.key.name;
             let told = shard.replicas.iter().filter(|replica| replica.is_told());
             let own = told.clone().find(|replica| replica.node == *node);
 
             let Some(own) = own else {
                 // Level 2 keeps no orders, so there the absence has to do.
-                let is_ordered = !self.has(Rule::ExplicitDeletions)
+                let is_ordered = !self.now.has(Rule::ExplicitDeletions)
                     || shard.replica_on(node).is_none()
-                        && (self.shards.removed.get(&id)).is_some_and(|it| it.contains(node));
+                        && (self.shards.removed.get(&id)).is_some_and(|nodes| nodes.contains(node));
                 if is_ordered && !self.shards.sets[&shard.set].is_restored {
                     others.push(name.clone());
                 }
@@ -494,18 +471,23 @@ impl State {
             revision: self.shards.changed_at,
         })
     }
+}
 
-    /// When the last change of any shard was.
-    #[must_use]
-    pub fn shards_changed_at(&self) -> Revision {
-        self.shards.changed_at
+impl ShardWriter<'_> {
+    fn set_mut(&mut self, name: &GroupName) -> Option<&mut ShardSet> {
+        let sets = &mut Arc::make_mut(self.shards).sets;
+        sets.get_mut(name).map(Arc::make_mut)
     }
 
     /// Changes a shard, and has its nodes told.
     fn edit_shard(&mut self, cx: &mut Context<'_>, id: GroupId, change: impl FnOnce(&mut Shard)) {
-        let now = self.revision_next();
-        let store = Arc::make_mut(&mut self.shards);
-        let shard = store.shards.get_mut(&id).expect("an edited shard exists");
+        debug_assert!(
+            cx.notices.is_empty(),
+            "shards change before they have followed their groups"
+        );
+        let now = self.now.revision_next();
+        let store = Arc::make_mut(self.shards);
+        let shard = store.by_id.get_mut(&id).expect("an edited shard exists");
         let before = Arc::clone(shard);
         store.index.remove(id, shard);
         let shard = Arc::make_mut(shard);
@@ -518,46 +500,30 @@ impl State {
             false => store.moving.remove(&id),
         };
         cx.changed = true;
-        if self.has(Rule::ExplicitDeletions) {
+        if self.now.has(Rule::ExplicitDeletions) {
             self.direct_changes(cx, id, &before);
         }
     }
 
     fn file_shard(&mut self, id: GroupId, shard: Shard) {
-        let store = Arc::make_mut(&mut self.shards);
+        let store = Arc::make_mut(self.shards);
         if shard.is_moving() {
             store.moving.insert(id);
         }
         store.changed_at = shard.changed;
         store.index.add(id, &shard);
-        store.shards.insert(id, Arc::new(shard));
+        store.by_id.insert(id, Arc::new(shard));
     }
 
     fn unfile_shard(&mut self, id: GroupId) {
-        let now = self.revision_next();
-        let store = Arc::make_mut(&mut self.shards);
-        let shard = store.shards.remove(&id).expect("a removed shard exists");
+        let now = self.now.revision_next();
+        let store = Arc::make_mut(self.shards);
+        let shard = store.by_id.remove(&id).expect("a removed shard exists");
         store.index.remove(id, &shard);
         store.moving.remove(&id);
         store.removed.remove(&id);
         store.replica_sets.memberships.remove(&id);
         store.replica_sets.outdated.remove(&id);
         store.changed_at = now;
-    }
-
-    /// Whether a node may contend for a group: for a shard only if it hosts it.
-    pub(crate) fn may_host(&self, id: GroupId, node: &NodeName) -> bool {
-        if let Some(membership) = self.membership_of(id) {
-            let session = self.node(node).and_then(|it| it.session);
-            return membership.standing.get(node).map(|it| it.session) == session;
-        }
-        if self.is_leaving(id, node) {
-            // A restarted node asks only once, and its replica may be needed after all.
-            return self.standing_for(id, node).is_none();
-        }
-        self.shards.shards.get(&id).is_none_or(|shard| {
-            let may = |it: &Replica| it.is_told() && it.phase != ReplicaPhase::Leaving;
-            shard.replicas.iter().any(|it| may(it) && it.node == *node)
-        })
     }
 }

@@ -13,13 +13,13 @@ use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::access::AccessStore;
+use crate::apply::kv::{ALARMS_MAX, Alarms};
 use crate::audit::RecordStore;
 use crate::divergences::DivergenceStore;
 use crate::groups::map::GroupMap;
 use crate::groups::spread::{Balance, Sweep};
 use crate::groups::voters::PollMemories;
 use crate::groups::{GroupId, GroupStore};
-use crate::kv::commands::{ALARMS_MAX, Alarms};
 use crate::kv::{AuthStore, KvStore};
 use crate::level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Rule};
 use crate::members::MemberStore;
@@ -244,10 +244,13 @@ impl TryFrom<Image> for State {
         };
         state.groups.load_level3_part(polls);
         state.check_primary().map_err(ImageError)?;
-        state.rebuild();
+        state.group_writer().rebuild();
         Arc::make_mut(&mut state.shards).rebuild_index();
         Arc::make_mut(&mut state.operations).rebuild_index();
-        let matches = state.check_names().and_then(|()| state.check_group_keys());
+        let matches = state
+            .groups
+            .check_names()
+            .and_then(|()| state.groups.check_group_keys(&state.kv));
         matches.map_err(ImageError)?;
         state.sessions.check_requests().map_err(ImageError)?;
         Ok(state)
@@ -266,13 +269,19 @@ impl State {
     pub fn check_invariants(&self) {
         let checked = self
             .check_primary()
-            .and_then(|()| self.check_names())
-            .and_then(|()| self.check_group_keys())
+            .and_then(|()| self.groups.check_names())
+            .and_then(|()| self.groups.check_group_keys(&self.kv))
             .and_then(|()| self.sessions.check_requests());
         if let Err(broken) = checked {
             panic!("invariant broken at {:?}: {broken}", self.applied_index);
         }
-        self.assert_indexes();
+        let mut twin = self.clone();
+        twin.group_writer().rebuild();
+        self.groups.assert_indexes(&twin.groups);
+        assert_eq!(
+            twin.sessions, self.sessions,
+            "loads and the index of requests, rebuilt and kept"
+        );
         self.shards.assert_index();
         self.kv.check_invariants();
     }
@@ -285,20 +294,21 @@ impl State {
         ensure(self.alarms.len() <= ALARMS_MAX, || {
             "too many alarms are on".into()
         })?;
-        self.check_sessions()?;
-        self.check_groups()?;
+        self.sessions.check_sessions(self.now())?;
+        self.group_reader().check_groups()?;
         self.kv.check_primary()?;
         self.access.check(&self.auth)?;
         self.record.check()?;
-        let has_session = |id| self.session(id).is_some();
+        let has_session = |id| self.sessions.get(id).is_some();
         self.operations.check(has_session)?;
-        self.shards.check(|id| self.group_by(*id).is_some())?;
+        self.shards
+            .check(|id| self.groups.try_by_id(*id).is_some())?;
         let has_level = Rule::AccessControl.holds_at(self.feature_level);
         ensure(has_level || self.access.is_unused(), || {
             "access control is used below its feature level".into()
         })?;
         if let Some(lease) = self.kv.leases().find(|lease| {
-            let session = self.session(SessionId(*lease));
+            let session = self.sessions.get(SessionId(*lease));
             session.is_none()
         }) {
             return Err(format!("keys of session {lease} outlived it"));

@@ -1,18 +1,20 @@
 //! The state: one store for each subsystem. A store's fields are private to its folder, so other
 //! subsystems change it only through the methods that the folder offers.
 
+mod parts;
+
 use std::sync::Arc;
 
 use quorate_types::{ClusterTime, FeatureLevel, LogIndex, Revision, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessStore;
+use crate::apply::kv::Alarms;
 use crate::audit::RecordStore;
 use crate::divergences::DivergenceStore;
 use crate::groups::GroupStore;
-use crate::kv::commands::Alarms;
 use crate::kv::{AuthStore, KvStore};
-use crate::level::FEATURE_LEVEL_FIRST;
+use crate::level::{FEATURE_LEVEL_FIRST, Rule};
 use crate::members::MemberStore;
 use crate::operations::OperationStore;
 use crate::overload::Overload;
@@ -100,16 +102,40 @@ impl State {
     /// When the leader should propose `Advance`. A time in the past means that work was left over.
     #[must_use]
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        let timer = self.first_group_deadline();
-        let balance = self.balance_deadline();
+        let timer = self.groups.first_deadline();
+        let balance = self.group_reader().balance_deadline();
         let sweep = self.has_kv_to_sweep().then_some(self.cluster_time);
-        let shards = self.shards_deadline();
+        let shards = self.shards.shards_deadline();
         let others = balance.into_iter().chain(sweep).chain(shards);
         timer.into_iter().chain(others).min()
     }
 
-    /// The revision that this apply's changes will get.
-    pub(crate) fn revision_next(&self) -> Revision {
-        self.revision.next()
+    /// The level in force, which decides how entries are applied, and what may be written and sent.
+    #[must_use]
+    pub fn feature_level(&self) -> FeatureLevel {
+        self.feature_level
+    }
+
+    /// Records the level that the log has reached. Only for a witness, which applies no commands.
+    pub fn note_feature_level(&mut self, level: FeatureLevel) {
+        self.feature_level = self.feature_level.max(level);
+    }
+
+    /// The mode, its reasons, and the rate limits.
+    #[must_use]
+    pub fn overload(&self) -> &Overload {
+        &self.overload
+    }
+
+    /// Users of the key space, their roles and permissions.
+    #[must_use]
+    pub fn auth(&self) -> &AuthStore {
+        &self.auth
+    }
+
+    /// Whether a rule is in force.
+    #[must_use]
+    pub fn has(&self, rule: Rule) -> bool {
+        rule.holds_at(self.feature_level)
     }
 }

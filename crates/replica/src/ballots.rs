@@ -103,7 +103,7 @@ impl Replica {
         });
         logged
             .next()
-            .unwrap_or_else(|| self.state.member_keys().clone())
+            .unwrap_or_else(|| self.state.members().keys().clone())
     }
 
     fn prepare_opening(&mut self) {
@@ -199,7 +199,7 @@ impl Replica {
         }
         self.ballots.tell_at = now + TELL_KEY_EVERY;
         let key = self.config.key.public();
-        if self.state.member_keys().get(&own) != Some(&key) {
+        if self.state.members().keys().get(&own) != Some(&key) {
             let message = PeerMessage::Key(key);
             out.push(Output::Send { to, message });
         }
@@ -218,7 +218,7 @@ impl Replica {
             return;
         }
         let own = (self.id(), self.config.key.public());
-        let recorded = self.state.member_keys();
+        let recorded = self.state.members().keys();
         let key_of = |id: ReplicaId| {
             let told = heard.keys.get(&id).or_else(|| recorded.get(&id));
             let key = if id == own.0 { Some(&own.1) } else { told };

@@ -797,13 +797,13 @@ impl Replica {
 
     /// If the nodes keep up, spreads more groups at a time than apply does by itself.
     fn spread(&mut self, now: Time, orders: &mut Vec<Order<Envelope>>) {
-        let under_way = self.state.spreading();
+        let under_way = self.state.groups().spreading();
         let serving = self.serving_mut().expect("it serves");
         let wanted = serving.spread.wanted(under_way, now);
         if wanted == 0 || !self.may_propose(now) {
             return;
         }
-        let moves_max = self.state.spread_ahead(wanted);
+        let moves_max = self.state.group_reader().spread_ahead(wanted);
         let index = (moves_max > 0).then(|| {
             let prefix = String::new();
             self.propose_own(now, Command::Rebalance { prefix, moves_max }, orders)

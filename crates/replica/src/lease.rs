@@ -178,7 +178,7 @@ impl Leases {
             lease.filed = lease.due(drift);
             (session.key, lease)
         };
-        let live = state.sessions().filter(|session| !session.revoked);
+        let live = state.sessions().iter().filter(|session| !session.revoked);
         let mut leases = Self {
             drift,
             stalls: Stalls::default(),

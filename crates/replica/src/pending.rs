@@ -228,7 +228,7 @@ impl Pending {
                         && calls.iter().any(|(_, request)| request.has_request_id())
                     {
                         PeerMessage::ForwardAfter {
-                            requests_applied: state.requests_applied(),
+                            requests_applied: state.sessions().requests_applied(),
                             incarnation,
                             calls,
                         }

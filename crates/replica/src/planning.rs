@@ -130,7 +130,7 @@ impl Replica {
             planning.requested = Some(now);
             planning.seen = Some(self.state.revision());
             let serving = lead.serving.as_ref().expect("it serves");
-            let heard = self.state.sessions_in_doubt().filter_map(|id| {
+            let heard = self.state.nodes().sessions_in_doubt().filter_map(|id| {
                 let at = serving.leases.alive_at(self.state.session(id)?.key)?;
                 Some((id, serving.stamp_at(at)))
             });

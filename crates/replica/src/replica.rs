@@ -357,7 +357,10 @@ impl Replica {
                 incarnation,
                 calls,
             } => {
-                let is_late = self.state.may_forget_requests_after(requests_applied);
+                let is_late = self
+                    .state
+                    .sessions()
+                    .may_forget_requests_after(self.state.now(), requests_applied);
                 self.on_forward(now, (from, incarnation), calls, is_late, out);
             }
             PeerMessage::Answers {
@@ -821,6 +824,7 @@ impl Replica {
             let sessions = self
                 .state
                 .sessions()
+                .iter()
                 .filter(|session| !session.revoked)
                 .count();
             assert_eq!(

@@ -46,11 +46,12 @@ impl Revocations {
             by_due: BTreeSet::new(),
             proposed: BTreeSet::new(),
         };
-        for session in state.sessions().filter(|session| session.revoked) {
+        for session in state.sessions().iter().filter(|session| session.revoked) {
             revocations.begin(Revoked::Session(session.key), session.ttl_ms, now);
         }
         for group in state
             .groups()
+            .iter()
             .filter(|group| group.phase == Phase::Revoking)
         {
             let tenure = group

@@ -78,7 +78,7 @@ impl Silence {
     }
 
     pub(crate) fn replaced(&mut self, state: &State, now: Time) {
-        let marked = state.sessions().filter_map(|found| {
+        let marked = state.sessions().iter().filter_map(|found| {
             let left = self.drift.stretch(Duration::from_millis(found.silent_ms?));
             Some((found.key, now + left))
         });
@@ -144,7 +144,10 @@ impl Silence {
     }
 
     pub(crate) fn check_invariants(&self, state: &State) {
-        let marked = state.sessions().filter(|found| found.silent_ms.is_some());
+        let marked = state
+            .sessions()
+            .iter()
+            .filter(|found| found.silent_ms.is_some());
         assert!(
             marked
                 .map(|found| found.key)

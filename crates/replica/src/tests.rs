@@ -354,7 +354,7 @@ fn a_retry_of_an_unknown_outcome_has_its_effect_once() {
         panic!("not applied")
     };
     assert_eq!(first, again);
-    assert_eq!(cluster.state().session_count(), 1);
+    assert_eq!(cluster.state().sessions().count(), 1);
 }
 
 #[test]

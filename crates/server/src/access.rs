@@ -149,12 +149,12 @@ async fn judge(api: &ApiState, policy: &Policy, request: &mut Request) -> Result
                     .extensions_mut()
                     .insert(user.ok_or(Refused::BadToken)?);
             }
-            Err(_) if version.state.is_guarded() => return Err(Refused::BadToken),
+            Err(_) if version.state.access().is_guarded() => return Err(Refused::BadToken),
             Err(_) => {}
         }
     }
     let state = &version.state;
-    if !state.is_guarded() {
+    if !state.access().is_guarded() {
         return Ok(());
     }
     let caller = caller_of(request);
@@ -167,6 +167,7 @@ async fn judge(api: &ApiState, policy: &Policy, request: &mut Request) -> Result
         Admin => Err(format!("{caller:?} is no administrator")),
         // A forced transfer comes by the same call, and is checked on apply.
         Role(action) => state
+            .roles()
             .allow(&caller, action, None)
             .map_err(|denied| denied.to_string()),
     };
@@ -277,6 +278,7 @@ pub(crate) fn allow(
     on: Option<&str>,
 ) -> Result<(), ApiError> {
     state
+        .roles()
         .allow(caller, action, on)
         .map_err(|denied| ApiError::new(ApiErrorKind::PermissionDenied, denied.to_string()))
 }
@@ -288,16 +290,19 @@ pub(crate) fn allow_waiter(
     caller: &Principal,
     session: quorate_types::SessionKey,
 ) -> Result<(), ApiError> {
-    state.allow_session(caller, session).map_err(|denied| {
-        let kind = match *caller == crate::tls::anonymous() {
-            true => ApiErrorKind::Unauthenticated,
-            false => ApiErrorKind::PermissionDenied,
-        };
-        ApiError::new(kind, denied.to_string())
-    })
+    state
+        .nodes()
+        .allow_session(caller, session)
+        .map_err(|denied| {
+            let kind = match *caller == crate::tls::anonymous() {
+                true => ApiErrorKind::Unauthenticated,
+                false => ApiErrorKind::PermissionDenied,
+            };
+            ApiError::new(kind, denied.to_string())
+        })
 }
 
 /// Whether a caller may see the groups with this prefix.
 pub(crate) fn may_view(state: &quorate_coord::State, caller: &Principal, on: &str) -> bool {
-    state.allow(caller, Action::View, Some(on)).is_ok()
+    state.roles().allow(caller, Action::View, Some(on)).is_ok()
 }

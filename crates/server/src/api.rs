@@ -416,7 +416,7 @@ impl ApiState {
     async fn allow_now(&self, caller: &Caller, action: Action) -> Result<(), ApiError> {
         // A server that lags may not know of access control yet. A leader must still be able to
         // hand over while reads stall.
-        if action == Action::ChangeMembers || self.publisher.version().state.is_guarded() {
+        if action == Action::ChangeMembers || self.publisher.version().state.access().is_guarded() {
             self.read(caller, Freshness::default(), action, None)
                 .await?;
         }

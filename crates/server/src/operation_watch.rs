@@ -21,14 +21,14 @@ pub(crate) struct OperationHealth {
 impl OperationHealth {
     pub(crate) fn of(state: &State) -> Self {
         let mut health = Self::default();
-        for (_, operation) in state.operations().filter(|(_, it)| !it.is_over) {
+        for (_, operation) in state.operations().iter().filter(|(_, it)| !it.is_over) {
             match operation.paused {
                 Some(_) => health.paused += 1,
                 None => health.running += 1,
             }
         }
-        for (node, _) in state.known_agents() {
-            match state.outage_of(node) {
+        for (node, _) in state.agents().known() {
+            match state.nodes().outage_of(node) {
                 Some(Outage::NoAgent) => health.agents_missing += 1,
                 Some(_) => health.nodes_unhealthy += 1,
                 None => {}
@@ -45,7 +45,7 @@ pub(crate) async fn log_forever(publisher: Arc<Publisher>) {
     let mut before = running(&publisher.version().state);
     while changes.changed().await.is_ok() {
         let version = publisher.version();
-        for (number, operation) in version.state.operations() {
+        for (number, operation) in version.state.operations().iter() {
             let old = before
                 .iter()
                 .find(|(it, _)| *it == number)
@@ -59,7 +59,7 @@ pub(crate) async fn log_forever(publisher: Arc<Publisher>) {
 }
 
 fn running(state: &State) -> Vec<(OperationNumber, Operation)> {
-    let running = state.operations().filter(|(_, it)| !it.is_over);
+    let running = state.operations().iter().filter(|(_, it)| !it.is_over);
     running.map(|(number, it)| (number, it.clone())).collect()
 }
 

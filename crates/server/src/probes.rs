@@ -211,7 +211,7 @@ async fn version(State(web): State<Web>) -> Json<Version> {
 async fn metrics(State(web): State<Web>) -> Response {
     let version = web.api.publisher.version();
     for phase in Phase::ALL {
-        let count = version.state.group_count_in(phase);
+        let count = version.state.groups().count_in(phase);
         web.api.metrics.set_groups(phase.name(), count);
     }
     let (metrics, shards) = (&web.api.metrics, version.shard_health());
@@ -242,7 +242,9 @@ async fn metrics(State(web): State<Web>) -> Response {
             version.state.is_alarmed(kind),
         );
     }
-    web.api.metrics.set_sessions(version.state.session_count());
+    web.api
+        .metrics
+        .set_sessions(version.state.sessions().count());
     if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
         web.api
             .metrics

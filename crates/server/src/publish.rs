@@ -51,7 +51,11 @@ impl Version {
     /// The health of all sets of shards together.
     pub(crate) fn shard_health(&self) -> quorate_coord::ShardHealth {
         let mut sum = quorate_coord::ShardHealth::default();
-        for (_, health) in self.state.shard_health(self.cluster_time_now()) {
+        for (_, health) in self
+            .state
+            .shard_reader()
+            .shard_health(self.cluster_time_now())
+        {
             sum.leaderless += health.leaderless;
             sum.under_replicated += health.under_replicated;
             sum.stuck += health.stuck;
@@ -283,7 +287,7 @@ impl Publisher {
 }
 
 fn assigned_at(state: &State) -> [Revision; 2] {
-    [state.ordered_at(), state.shards_changed_at()]
+    [state.operations().ordered_at(), state.shards().changed_at()]
 }
 
 impl Batch {

@@ -56,13 +56,14 @@ impl RecordView {
     /// Items before this time may have been deleted.
     pub(crate) fn expired_before(&self, state: &State) -> WallTime {
         state
-            .record_expired_before(crate::clock::wall())
+            .record()
+            .expired_before(crate::clock::wall())
             .max(*self.expired_at_level2.borrow())
     }
 
     /// Waits until the files have caught up with a state. `None`: the server stops.
     pub(crate) async fn reader(&self, state: &State) -> Option<RecordReader> {
-        let tree = state.record_tree().clone();
+        let tree = state.record().tree().clone();
         self.readable
             .clone()
             .wait_for(|it| *it >= tree.size())

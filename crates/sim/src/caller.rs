@@ -316,7 +316,7 @@ impl World {
         }
         if self.setup.is_guarded {
             // The key space has users of its own making.
-            if self.checkers.full.state().is_guarded()
+            if self.checkers.full.state().access().is_guarded()
                 && !self.is_calm()
                 && self.random.u8(..3) == 0
             {

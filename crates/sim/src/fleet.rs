@@ -177,6 +177,7 @@ impl World {
             .cluster
             .state()
             .operations()
+            .iter()
             .filter(|(_, it)| !it.is_over)
             .collect();
         broken("operations_end", format!("not over: {left:?}"))
@@ -212,7 +213,10 @@ impl World {
         let bytes = postcard::to_extend(self.state(), Vec::new()).expect("plain data");
         let loaded: State = postcard::from_bytes(&bytes).expect("a stored state loads");
         assert!(
-            loaded.operations().eq(self.state().operations()),
+            loaded
+                .operations()
+                .iter()
+                .eq(self.state().operations().iter()),
             "a snapshot lost something"
         );
     }

@@ -39,7 +39,7 @@ impl World {
             return;
         };
         // Votes of servers whose keys are not known yet cannot be told from forged ones.
-        let known = running.replica.state().member_keys().keys().copied();
+        let known = running.replica.state().members().keys().keys().copied();
         let others: Vec<_> = known
             .filter(|id| ![candidate, forger].map(replica_id).contains(id))
             .collect();

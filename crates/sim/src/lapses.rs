@@ -31,7 +31,8 @@ fn subject(command: &Command, state: &State) -> String {
             order: ShardOrder::Change { set, .. } | ShardOrder::Delete { set },
         } => {
             let spec = state
-                .shard_sets()
+                .shards()
+                .sets()
                 .find(|it| it.0 == set)
                 .map(|it| &it.1.spec);
             let first = GroupName::new(&format!("{set}/0000")).ok();
@@ -39,10 +40,10 @@ fn subject(command: &Command, state: &State) -> String {
         }
         Command::Access {
             change: AccessChange::Require { action, .. },
-        } => format!("{:?}", state.approval_rule(*action)),
+        } => format!("{:?}", state.access().approval_rule(*action)),
         Command::Access {
             change: AccessChange::Disable,
-        } => format!("{:?}", Vec::from_iter(state.approval_rules())),
+        } => format!("{:?}", Vec::from_iter(state.access().approval_rules())),
         _ => String::new(),
     }
 }

@@ -280,7 +280,7 @@ impl World {
             .steps
             .is_multiple_of(LOOK_EVERY * LOOK_AT_GROUPS_EVERY)
         {
-            let groups = replica.state().groups();
+            let groups = replica.state().groups().iter();
             let (mut past, mut cooling) = (0, 0);
             for group in groups {
                 past = past.max(group.history.len() as u64);

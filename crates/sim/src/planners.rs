@@ -77,8 +77,8 @@ fn garble(plan: &mut Plan, random: &mut Rng) {
 
 fn invent_moves(state: &State, random: &mut Rng) -> Option<Command> {
     use ReplicaStep::{Keep, Load, Remove, Retire};
-    let shards: Vec<_> = state.shards().collect();
-    let hosts: Vec<_> = state.shard_hosts().map(|(node, _)| node).collect();
+    let shards: Vec<_> = state.shard_reader().iter().collect();
+    let hosts: Vec<_> = state.shards().hosts().map(|(node, _)| node).collect();
     let actions = (0..4).map(|_| {
         let (name, found) = *random.choice(&shards)?;
         let (shard, node) = (name.clone(), (*random.choice(&hosts)?).clone());
@@ -108,7 +108,11 @@ fn invent_steps(state: &State, random: &mut Rng) -> Option<Command> {
     use OperationActionKind::{
         Begin, End, Finish, HandOver, Order, Pause, PauseAfterCanary, PauseStalled,
     };
-    let running: Vec<_> = state.operations().filter(|(_, it)| !it.is_over).collect();
+    let running: Vec<_> = state
+        .operations()
+        .iter()
+        .filter(|(_, it)| !it.is_over)
+        .collect();
     let actions = (0..6).map(|_| {
         let (operation, found) = *random.choice(&running)?;
         // Also a step that does not exist.

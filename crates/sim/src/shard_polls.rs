@@ -40,7 +40,7 @@ impl World {
         let Some(running) = self.running(server) else {
             return;
         };
-        let changed_at = running.replica.state().shards_changed_at();
+        let changed_at = running.replica.state().shards().changed_at();
         let due = running
             .shard_polls
             .extract_if(.., |poll| changed_at > poll.known);
@@ -59,7 +59,10 @@ impl World {
             return;
         }
         let state = self.running(server).expect("it answers").replica.state();
-        let found = state.shards_for(poll.session, poll.known).ok();
+        let found = state
+            .shard_reader()
+            .shards_for(poll.session, poll.known)
+            .ok();
         let news = found.map(|found| {
             Box::new(ShardNews {
                 hosted: found.hosted,

@@ -25,8 +25,8 @@ impl StepHistory {
     pub fn on_committed(&mut self, before: &State, after: &State) -> Vec<SessionId> {
         let mut back = Vec::new();
         let is_new_level = before.feature_level() != after.feature_level();
-        for (number, earlier) in before.operations().filter(|(_, it)| !it.is_over) {
-            let later = after.operations().find(|(it, _)| *it == number);
+        for (number, earlier) in before.operations().iter().filter(|(_, it)| !it.is_over) {
+            let later = after.operations().iter().find(|(it, _)| *it == number);
             let later = later.into_iter().flat_map(|(_, it)| &it.steps);
             for (was, is) in earlier.steps.iter().zip(later) {
                 let node = was.node.as_ref().and_then(|it| after.node(it));
@@ -49,13 +49,13 @@ impl StepHistory {
                 }
             }
         }
-        for (node, _) in after.known_agents() {
+        for (node, _) in after.agents().known() {
             let session = |state: &State| state.node(node)?.session;
             if session(before).is_some() && session(before) != session(after) {
                 self.restarted.insert(node.clone());
             }
         }
-        for group in before.groups() {
+        for group in before.groups().iter() {
             let poll = group
                 .tenure
                 .as_deref()
@@ -71,7 +71,7 @@ impl StepHistory {
                 self.silent.insert((group.key.clone(), *session));
             }
         }
-        for group in after.groups() {
+        for group in after.groups().iter() {
             let sessions = group.contenders.keys().filter_map(|it| after.session(*it));
             let nodes = sessions.filter_map(|it| it.node.clone());
             self.contended
@@ -93,7 +93,7 @@ impl StepHistory {
     /// Whether a step may refuse to hand over to a node: one may have stopped it, or it has
     /// restarted. How long it must run after that is the fleet's to check.
     pub(crate) fn may_be_down(&self, state: &State, node: &Node) -> bool {
-        let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+        let mut steps = state.operations().iter().flat_map(|(_, it)| &it.steps);
         self.may_have_killed(node)
             || self.restarted.contains(&node.spec.name)
             || steps.any(|it| {

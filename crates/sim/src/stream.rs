@@ -265,7 +265,7 @@ impl World {
         let Some(cursor) = &mut stream.cursor else {
             return;
         };
-        let Some(standing) = cursor.start(state) else {
+        let Some(standing) = cursor.start(state.group_reader()) else {
             return;
         };
         let message = Down::Standing {

@@ -101,14 +101,18 @@ impl World {
 
     fn has_waiting_change(&self) -> bool {
         let state = self.state();
-        state.waiting_changes(state.cluster_time()).next().is_some()
+        state
+            .access()
+            .waiting_changes(state.cluster_time())
+            .next()
+            .is_some()
     }
 
     fn keep_sessions_alive(&mut self) {
         if !self.now_ms.is_multiple_of(KEEP_ALIVE_MS) {
             return;
         }
-        for session in Vec::from_iter(self.state().sessions().map(|session| session.key)) {
+        for session in Vec::from_iter(self.state().sessions().iter().map(|session| session.key)) {
             if self.random.u8(..100) == 0 {
                 self.silent.insert(session.id);
             }

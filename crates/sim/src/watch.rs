@@ -80,6 +80,7 @@ impl World {
         }
         let picture: Picture = state
             .groups()
+            .iter()
             .map(|group| {
                 let seen = Seen {
                     group: group.key.clone(),

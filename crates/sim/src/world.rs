@@ -513,10 +513,10 @@ impl World {
             1,
         );
         let state = self.checkers.full.state();
-        if state.is_guarded()
-            && state.is_recorded()
-            && state.shards().next().is_some()
-            && state.operations().next().is_some()
+        if state.access().is_guarded()
+            && state.record().is_recorded()
+            && state.shard_reader().iter().next().is_some()
+            && state.operations().iter().next().is_some()
         {
             self.stats
                 .worlds

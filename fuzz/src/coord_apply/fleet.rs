@@ -16,6 +16,7 @@ impl World {
     fn node_sessions(&self) -> Vec<(SessionKey, NodeName)> {
         self.state
             .sessions()
+            .iter()
             .filter_map(|session| Some((session.key, session.node.clone()?)))
             .collect()
     }
@@ -81,6 +82,7 @@ impl World {
             let mut reports = Vec::new();
             for held in self
                 .state
+                .group_reader()
                 .standing(session.id)
                 .expect("the session is open")
                 .parts

@@ -12,7 +12,7 @@ use crate::input::Input;
 
 impl World {
     pub(super) fn session(&self, input: &mut Input<'_>) -> SessionKey {
-        let (which, count) = (input.u8(), self.state.session_count());
+        let (which, count) = (input.u8(), self.state.sessions().count());
         if which >= 250 || count == 0 {
             return SessionKey {
                 id: SessionId(input.number(3)),
@@ -20,7 +20,7 @@ impl World {
             };
         }
         let nth = usize::from(which) % count;
-        let found = self.state.sessions().nth(nth);
+        let found = self.state.sessions().iter().nth(nth);
         found.expect("it is below their number").key
     }
 

@@ -68,8 +68,8 @@ impl World {
     /// Usually reports on a step that is running.
     fn report_step(&self, input: &mut Input<'_>) -> Command {
         let mut running = Vec::new();
-        for session in self.state.sessions() {
-            for order in self.state.orders_for(session.key.id) {
+        for session in self.state.sessions().iter() {
+            for order in self.state.operations().orders_for(session.key.id) {
                 running.push((session.key, order.operation, order.step, order.attempt));
             }
         }

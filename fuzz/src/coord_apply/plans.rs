@@ -14,6 +14,7 @@ impl World {
     pub(super) fn plan(&mut self, input: &mut Input<'_>) {
         let heard = self
             .state
+            .nodes()
             .sessions_in_doubt()
             .map(|it| (it, ClusterTime(input.number(self.now.0))));
         let heard = heard.collect();
@@ -58,7 +59,7 @@ impl World {
                 at: ClusterTime(input.number(self.now.0)),
             },
             4..=7 => ShardAction::Assign {
-                from: match self.state.shard(&shard) {
+                from: match self.state.shard_reader().shard(&shard) {
                     Some(found) if input.below(8) != 1 => found.wanted().cloned().collect(),
                     _ => input.several(Self::node),
                 },

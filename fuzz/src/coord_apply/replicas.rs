@@ -58,7 +58,11 @@ impl World {
 
     fn shard_key(&self, input: &mut Input<'_>) -> ShardKey {
         let name = Self::shard(input);
-        let id = self.state.membership(&name).map_or(ShardId(1), |it| it.id);
+        let id = self
+            .state
+            .shard_reader()
+            .membership(&name)
+            .map_or(ShardId(1), |it| it.id);
         ShardKey { name, id }
     }
 
@@ -86,6 +90,7 @@ impl World {
             3 => {
                 let version = self
                     .state
+                    .shard_reader()
                     .membership(&shard.name)
                     .map_or(0, |it| it.version.0);
                 let version = Revision(input.number(version));
@@ -99,7 +104,7 @@ impl World {
     pub(super) fn obey_assignments(&mut self, session: SessionKey) {
         let data = DataId(1);
         let mut reports = Vec::new();
-        for directive in self.state.replica_standing(session.id) {
+        for directive in self.state.shard_reader().replica_standing(session.id) {
             let ReplicaDirective::Host(assignment) = directive else {
                 continue;
             };
@@ -124,6 +129,7 @@ impl World {
         }
         let parts = self
             .state
+            .group_reader()
             .standing(session.id)
             .into_iter()
             .flat_map(|it| it.parts);

@@ -52,7 +52,8 @@ impl World {
     pub(super) fn contend_for_shards(&self, session: SessionKey) -> Command {
         let groups = self
             .state
-            .shards()
+            .shard_reader()
+            .iter()
             .map(|(name, _)| (name.clone(), ContenderSpec::default()))
             .collect();
         Command::Contend { session, groups }

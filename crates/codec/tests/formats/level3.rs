@@ -293,7 +293,7 @@ fn add_replica_set(state: &mut State, session: SessionKey) {
     commands
         .into_iter()
         .for_each(|it| drop(apply(state, it).unwrap()));
-    let id = state.membership(&name).unwrap().id;
+    let id = state.shard_reader().membership(&name).unwrap().id;
     // The first round stands, the second answers the poll.
     for _ in 0..2 {
         let group = state.group(&name).unwrap();
@@ -313,12 +313,12 @@ fn add_replica_set(state: &mut State, session: SessionKey) {
         );
         assert!(matches!(reply, Ok(Reply::Done { .. })), "{reply:?}");
     }
-    let members = &state.membership(&name).unwrap().set.members;
+    let members = &state.shard_reader().membership(&name).unwrap().set.members;
     assert_eq!(
         members.len(),
         1,
         "{:?}",
-        (state.shard(&name), state.group(&name))
+        (state.shard_reader().shard(&name), state.group(&name))
     );
 }
 
@@ -343,7 +343,7 @@ fn apply(state: &mut State, command: Command) -> Outcome {
 /// way, audit items, a replica set and a remembered refusal.
 fn state() -> State {
     let mut state = states::state();
-    let session = state.sessions().next().unwrap().key;
+    let session = state.sessions().iter().next().unwrap().key;
     apply(&mut state, RAISE).unwrap();
     add_replica_set(&mut state, session);
     let commands = [

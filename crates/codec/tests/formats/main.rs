@@ -256,8 +256,20 @@ fn what_needs_feature_level_2_is_written_in_format_5_and_all_else_in_format_4() 
         // The last one is refused, because it waits for approvals.
         let _ = state.apply(next, Term(4), &envelope, &mut Vec::new());
     }
-    assert_eq!(state.waiting_changes(ClusterTime::default()).count(), 1);
-    assert_eq!((state.shards().count(), state.operations().count()), (2, 1));
+    assert_eq!(
+        state
+            .access()
+            .waiting_changes(ClusterTime::default())
+            .count(),
+        1
+    );
+    assert_eq!(
+        (
+            state.shard_reader().iter().count(),
+            state.operations().iter().count()
+        ),
+        (2, 1)
+    );
     let bytes = encode_snapshot(&meta(), &state);
     let stored = golden("snapshot_v5", &bytes);
     assert_eq!((hex(&bytes), bytes[0]), (hex(&stored), 5));

@@ -30,7 +30,7 @@ pub(crate) fn reported_state() -> State {
             .unwrap()
     };
     let plain = GroupName::new("plain").unwrap();
-    let holder = state.sessions().next().unwrap().key;
+    let holder = state.sessions().iter().next().unwrap().key;
     let peers = ["node-b", "node-c"].map(|name| {
         let command = Command::OpenSession {
             ttl_ms: 3_000,

@@ -15,9 +15,9 @@ use crate::run::{Cluster, pin_events};
 fn commands(cluster: &Cluster) -> Vec<(u64, Command)> {
     let state = &cluster.state;
     let mut commands = Vec::new();
-    let node = cluster.pick(1, state.nodes());
+    let node = cluster.pick(1, state.sessions().nodes());
     let node = node.map(|node| node.spec.name.clone());
-    if let Some(group) = cluster.pick(2, state.groups()) {
+    if let Some(group) = cluster.pick(2, state.groups().iter()) {
         let mode = cluster.pick(3, [TransferMode::Handover, TransferMode::Force]);
         for (to, mode) in [
             (None, TransferMode::Handover),
@@ -47,7 +47,10 @@ fn commands(cluster: &Cluster) -> Vec<(u64, Command)> {
 /// What a leader may propose from an outdated view: the end of another tenure, and any step.
 fn stale_commands(cluster: &Cluster) -> impl Iterator<Item = Command> {
     let state = &cluster.state;
-    let revoking = state.groups().find(|group| group.phase == Phase::Revoking);
+    let revoking = state
+        .groups()
+        .iter()
+        .find(|group| group.phase == Phase::Revoking);
     let vacate = revoking
         .and_then(|group| group.tenure_key())
         .map(|mut tenure| {
@@ -57,6 +60,7 @@ fn stale_commands(cluster: &Cluster) -> impl Iterator<Item = Command> {
         });
     let running = state
         .operations()
+        .iter()
         .filter(|(_, operation)| !operation.is_over);
     let begin = cluster.pick(10, running).and_then(|(number, operation)| {
         let step = cluster.pick(11, 0..operation.steps.len() as u32)?;

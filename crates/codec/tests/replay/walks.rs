@@ -41,7 +41,7 @@ fn answer(state: &State, group: &Group, random: &mut Random) -> Option<Command> 
     let position = Position(random.pick(positions)?);
     let mut answers = Vec::new();
     for id in group.contenders.keys() {
-        let parts = state.standing(*id)?.parts;
+        let parts = state.group_reader().standing(*id)?.parts;
         let held = parts.iter().find(|held| held.tenure == tenure);
         let reports = match held.map(|held| held.part) {
             Some(Part::Polled) => vec![Report::Polled { position }],
@@ -64,7 +64,7 @@ fn answer(state: &State, group: &Group, random: &mut Random) -> Option<Command> 
 
 /// A report of a node's health, by its agent if it has one.
 fn offer(state: &State, session: SessionKey, node: NodeName, health: NodeHealth) -> Command {
-    let agent = state.agents().find(|(name, _)| **name == node);
+    let agent = state.agents().present().find(|(name, _)| **name == node);
     let agent = agent.map(|(_, agent)| agent);
     let agent_session = agent.and_then(|agent| state.session(agent.session));
     Command::Operations(OperationCommand::Offer {
@@ -74,7 +74,7 @@ fn offer(state: &State, session: SessionKey, node: NodeName, health: NodeHealth)
             .map(|agent| agent.commands.clone())
             .unwrap_or_default(),
         health,
-        service_start: state.service_start(&node).unwrap_or_default(),
+        service_start: state.sessions().service_start(&node).unwrap_or_default(),
         seq: u64::MAX,
         node,
     })
@@ -148,10 +148,12 @@ fn access_command(state: &State, user: &Principal, random: &mut Random) -> Optio
             change: "s4".to_owned(),
         },
         4..=6 => Command::Decide {
-            change: random.pick(state.waiting_changes(state.cluster_time()))?.0,
+            change: random
+                .pick(state.access().waiting_changes(state.cluster_time()))?
+                .0,
             decision: Decision::Approve,
         },
-        7 if state.is_guarded() => access(AccessChange::Disable),
+        7 if state.access().is_guarded() => access(AccessChange::Disable),
         7 => access(AccessChange::Enable {
             token_key: b"key".as_slice().into(),
         }),
@@ -162,13 +164,13 @@ fn access_command(state: &State, user: &Principal, random: &mut Random) -> Optio
             },
         },
         9 => Command::Names(NameCommand::Adopt {
-            session: random.pick(state.sessions())?.key,
+            session: random.pick(state.sessions().iter())?.key,
         }),
         10 => Command::Names(NameCommand::Release {
-            node: random.pick(state.nodes())?.spec.name.clone(),
+            node: random.pick(state.sessions().nodes())?.spec.name.clone(),
         }),
         _ => Command::Shards(ShardCommand::AcceptLoss {
-            name: random.pick(state.groups())?.key.name.clone(),
+            name: random.pick(state.groups().iter())?.key.name.clone(),
             seen: state.revision(),
         }),
     })
@@ -178,7 +180,7 @@ fn access_command(state: &State, user: &Principal, random: &mut Random) -> Optio
 pub(crate) fn pin_walk(cluster: &Cluster, results: &mut Results<'_>) {
     let mut state = cluster.state.clone();
     let random = &mut Random(state.cluster_time().0 ^ state.applied().0.0);
-    let group = random.pick(state.groups());
+    let group = random.pick(state.groups().iter());
     let group = group.map(|group| group.key.name.clone());
     let is_about_access = state.auth().is_enabled() && random.below(3) == 0;
     for _ in 0..STEPS {
@@ -202,6 +204,6 @@ pub(crate) fn pin_walk(cluster: &Cluster, results: &mut Results<'_>) {
         results.pin("walk's outcome", &(&envelope.command, outcome));
         pin_events(["walk's events", "walk's audit items"], &events, results);
     }
-    let explained = group.and_then(|group| state.explain(&group));
+    let explained = group.and_then(|group| state.group_reader().explain(&group));
     results.pin("explain after a walk", &explained);
 }

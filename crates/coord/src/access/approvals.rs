@@ -1,27 +1,21 @@
 //! Changes that wait until enough others approve (docs/guides/access.md#approvals).
-//!
-//! The last approval makes the change in its own entry, with the same checks as if it had been
-//! ordered then. A change of the members is not part of this state: the server that sent the last
-//! approval makes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_text::{Message, Quantity, Text};
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, Principal, REASON_BYTES_MAX,
-    Revision, Term, WallTime,
+    AccessRole, Action, ApprovalRule, ChangeNumber, ClusterTime, GroupSpec, OverduePolicy,
+    Principal, Revision, ShardSpec, TenureNumber, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::access::EVERYWHERE;
-use crate::access::basis::Steered;
-use crate::audit::details::check_commands_are_shown;
-use crate::command::{Command, Envelope, RequestKey, validate};
+use crate::access::{AccessStore, Roles};
+use crate::command::subjects::Steered;
+use crate::command::{Command, validate};
 use crate::context::Context;
-use crate::level::Rule;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::level::{Now, Rule};
+use crate::reply::Rejection;
 
 /// Most approvals that an action can need.
 pub const APPROVALS_MAX: u32 = 16;
@@ -29,15 +23,23 @@ pub const APPROVALS_MAX: u32 = 16;
 pub const APPROVED_WITHIN_MS: std::ops::RangeInclusive<u64> = 1_000..=30 * 24 * 3_600_000;
 /// Most changes that wait at the same time.
 pub const CHANGES_MAX: usize = 1_000;
-/// The same for one user from feature level 3 on, so that no team keeps the others from asking.
+/// Most waiting changes of one user from feature level 3 on, so that no team fills the list.
 const CHANGES_OF_USER_MAX: usize = 100;
 /// From feature level 3 on, every 32 KiB of a change count as one more change against these limits.
 /// That bounds the memory of waiting changes.
 const CHANGE_BYTES: usize = 32 * 1024;
-/// Far less than a restore raises revisions, since people type these numbers.
+/// How much a restore raises the numbers of changes. It is small, because people type them.
 const RESTORE_CHANGES_RAISE: u64 = 1_000_000;
 /// How many overrides are remembered.
 pub const OVERRIDES_MAX: usize = 16;
+
+/// A holder cannot be expected to hand over in less time.
+const HANDOVER_MS_MIN: u64 = 1_000;
+
+/// Whether every handover would be a forced transfer, once no rule extends its deadline.
+pub(crate) fn is_abrupt(spec: &GroupSpec) -> bool {
+    spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
+}
 
 /// What somebody asked for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,6 +106,22 @@ pub struct WaitingChange {
     pub approved_by: BTreeSet<Principal>,
 }
 
+pub(crate) type Bases = BTreeMap<ChangeNumber, Basis>;
+
+/// What a waiting change was asked about. Once that differs, the change lapses, since it would do
+/// something that nobody has asked for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Basis {
+    /// Of the group, the session, or a set's first shard.
+    pub(crate) incarnation: Option<Revision>,
+    /// The tenure that a transfer ends.
+    pub(crate) tenure: Option<TenureNumber>,
+    /// The settings that a change of a set replaces.
+    pub(crate) spec: Option<ShardSpec>,
+    /// The rules that a change weakens or ends.
+    pub(crate) rules: Vec<(Action, ApprovalRule)>,
+}
+
 /// A change that an administrator made without the approvals that it needed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Override {
@@ -124,9 +142,9 @@ pub struct Override {
 /// What somebody decides about a waiting change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decision {
-    /// Approves it. Nobody approves his own.
+    /// Approves it. The requester may not.
     Approve,
-    /// Drops it. Who asked for it may do so, too.
+    /// Drops it. The requester may do that, too.
     Reject,
     /// Makes it without the missing approvals, as an administrator.
     Override {
@@ -161,12 +179,49 @@ impl ApprovalStore {
     /// that a new user of that name gets none.
     pub(crate) fn forget_user(&mut self, name: &str) {
         self.waiting.retain(|_, waiting| {
-            if waiting.approved_by.iter().any(|it| it.as_str() == name) {
-                (Arc::make_mut(waiting).approved_by).retain(|it| it.as_str() != name);
+            if waiting.approved_by.iter().any(|user| user.as_str() == name) {
+                (Arc::make_mut(waiting).approved_by).retain(|user| user.as_str() != name);
             }
             let changed = waiting.change.command().and_then(Command::changed_user);
             waiting.by.as_str() != name && changed != Some(name)
         });
+    }
+
+    /// Refuses a change beyond the limits. `is_weighed`: sizes count, and each user has a limit.
+    fn check_room(&self, new: &WaitingChange, is_weighed: bool) -> Result<(), Rejection> {
+        let (mut own, mut all) = (0, 0);
+        for waiting in self.waiting.values().map(Arc::as_ref).chain([new]) {
+            let weight = if is_weighed {
+                waiting.change.weight()
+            } else {
+                1
+            };
+            own += if waiting.by == new.by { weight } else { 0 };
+            all += weight;
+        }
+        let own = is_weighed.then_some((own, CHANGES_OF_USER_MAX));
+        let mut limits = own.into_iter().chain([(all, CHANGES_MAX)]);
+        limits
+            .find(|(count, max)| count > max)
+            .map_or(Ok(()), |(count, max)| {
+                let limit = Message::WaitingChangesLimit { max: max as u64 };
+                Err(validate::beyond(Quantity::WaitingChanges, count, limit))
+            })
+    }
+
+    pub(crate) fn replace(&mut self, number: ChangeNumber, waiting: WaitingChange) {
+        self.waiting.insert(number, Arc::new(waiting));
+    }
+
+    pub(crate) fn remove(&mut self, number: ChangeNumber) {
+        self.waiting.remove(&number);
+    }
+
+    pub(crate) fn add_override(&mut self, made: Override) {
+        self.overrides.push(made);
+        if self.overrides.len() > OVERRIDES_MAX {
+            self.overrides.remove(0);
+        }
     }
 
     /// False if the action already needs just that.
@@ -210,10 +265,10 @@ impl ApprovalStore {
     }
 }
 
-impl State {
+impl AccessStore {
     /// Which actions need approvals.
     pub fn approval_rules(&self) -> impl Iterator<Item = (Action, ApprovalRule)> {
-        let rules = self.access.approvals.rules.iter();
+        let rules = self.approvals.rules.iter();
         rules.map(|(action, rule)| (*action, *rule))
     }
 
@@ -222,7 +277,7 @@ impl State {
         &self,
         now: ClusterTime,
     ) -> impl Iterator<Item = (ChangeNumber, &WaitingChange)> {
-        let waiting = self.access.approvals.waiting.iter();
+        let waiting = self.approvals.waiting.iter();
         waiting
             .filter(move |(_, change)| change.until > now)
             .map(|(number, change)| (*number, change.as_ref()))
@@ -231,336 +286,104 @@ impl State {
     /// The last changes that were made without the approvals that they needed, the oldest first.
     #[must_use]
     pub fn overrides(&self) -> &[Override] {
-        &self.access.approvals.overrides
+        &self.approvals.overrides
     }
 
     /// The approvals that an action needs while access control is on.
     #[must_use]
     pub fn approval_rule(&self, action: Action) -> Option<ApprovalRule> {
-        let rule = self.access.approvals.rules.get(&action);
+        let rule = self.approvals.rules.get(&action);
         rule.copied().filter(|_| self.is_guarded())
     }
 
-    /// Executes a command, or if it needs approvals, keeps it until it has them.
-    pub(crate) fn execute_or_ask(
-        &mut self,
-        cx: &mut Context<'_>,
-        term: Term,
-        envelope: &Envelope,
-    ) -> Outcome {
-        match self.approvals_for(envelope) {
-            Some((action, on, rule)) => self.ask(cx, term, envelope, action, on, rule),
-            None => self.execute_first(cx, term, envelope),
-        }
-    }
-
-    /// Executes a command ahead of those that wait, and drops the ones whose effect that changes.
-    fn execute_first(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
-        let reply = self.execute(cx, term, envelope)?;
-        if let Some(steered) = Steered::moved_on_by(&envelope.command) {
-            self.drop_waiting_orders(steered);
-        }
-        Ok(reply)
-    }
-
     /// Drops the orders about an operation or a set that wait for approvals.
-    pub(crate) fn drop_waiting_orders(&mut self, steered: Steered<'_>) {
-        if self.has(Rule::ApprovalsLapse) && !self.access.approvals.waiting.is_empty() {
-            let waiting = &mut Arc::make_mut(&mut self.access.approvals).waiting;
-            waiting.retain(|_, it| it.change.command().and_then(Steered::by) != Some(steered));
+    pub(crate) fn drop_waiting_orders(&mut self, now: Now, steered: Steered<'_>) {
+        if now.has(Rule::ApprovalsLapse) && !self.approvals.waiting.is_empty() {
+            let waiting = &mut Arc::make_mut(&mut self.approvals).waiting;
+            waiting.retain(|_, waiting| {
+                waiting.change.command().and_then(Steered::by) != Some(steered)
+            });
         }
-    }
-
-    fn ask(
-        &mut self,
-        cx: &mut Context<'_>,
-        term: Term,
-        envelope: &Envelope,
-        action: Action,
-        on: String,
-        rule: ApprovalRule,
-    ) -> Outcome {
-        let change = match &envelope.command {
-            Command::AskForMembers {
-                action,
-                what,
-                change,
-            } => AskedChange::Members {
-                action: *action,
-                what: what.clone(),
-                change: change.clone(),
-            },
-            command => {
-                // What would be refused in the end is refused at once.
-                if self.has(Rule::ApprovalsShowCommands) {
-                    check_commands_are_shown(command)?;
-                }
-                let mut events = Vec::new();
-                let mut trial = self.clone();
-                trial.execute(&mut Context::new(&mut events), term, envelope)?;
-                AskedChange::Command(Box::new(command.clone()))
-            }
-        };
-        let now = self.cluster_time;
-        let lapsed = self
-            .waiting_changes(now)
-            .filter(|(number, it)| self.has_lapsed(*number, it, envelope.wall));
-        let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
-        let basis = self
-            .has(Rule::ApprovalsLapse)
-            .then(|| self.basis_of(&change));
-        let store = Arc::make_mut(&mut self.access.approvals);
-        store
-            .waiting
-            .retain(|number, it| it.until > now && !lapsed.contains(number));
-        let by = envelope.principal.clone();
-        let mut same = store.waiting.iter();
-        let same = same.find(|(_, waiting)| waiting.by == by && waiting.change == change);
-        let (number, missing) = if let Some((number, waiting)) = same {
-            // Some approvers may have lost their role.
-            (
-                *number,
-                waiting
-                    .missing(waiting.approved_by.len())
-                    .max(basis.is_some().into()),
-            )
-        } else {
-            let weight = |it: &AskedChange| if basis.is_some() { it.weight() } else { 1 };
-            let (mut own, mut all) = (weight(&change), weight(&change));
-            for waiting in store.waiting.values() {
-                let counted = weight(&waiting.change);
-                own += if waiting.by == by { counted } else { 0 };
-                all += counted;
-            }
-            let own = basis.is_some().then_some((own, CHANGES_OF_USER_MAX));
-            let mut limits = own.into_iter().chain([(all, CHANGES_MAX)]);
-            if let Some((count, max)) = limits.find(|(count, max)| count > max) {
-                let limit = Message::WaitingChangesLimit { max: max as u64 };
-                return Err(validate::beyond(Quantity::WaitingChanges, count, limit));
-            }
-            store.last = store.last.next();
-            let waiting = WaitingChange {
-                change,
-                action,
-                on,
-                by,
-                asked_at: envelope.wall,
-                until: now.plus_ms(rule.within_ms),
-                rule,
-                approved_by: BTreeSet::new(),
-            };
-            store.waiting.insert(store.last, Arc::new(waiting));
-            let bases = Arc::make_mut(&mut self.access.bases);
-            bases.retain(|number, _| store.waiting.contains_key(number));
-            bases.extend(basis.map(|it| (store.last, it)));
-            cx.changed = true;
-            (store.last, rule.approvals)
-        };
-        Err(Rejection::NeedsApproval {
-            change: number,
-            missing,
-            from: rule.from,
-        })
-    }
-
-    /// Whether a change can no longer be approved. Cluster time skips outages, so the wall clock
-    /// counts too. A change from before level 3 has only its deadline in cluster time.
-    #[must_use]
-    pub fn has_lapsed(&self, number: ChangeNumber, waiting: &WaitingChange, now: WallTime) -> bool {
-        let waited_ms = now.0.saturating_sub(waiting.asked_at.0);
-        let is_overdue = waiting.asked_at.0 > 0 && waited_ms > waiting.rule.within_ms;
-        let basis = self.access.bases.get(&number);
-        basis.is_some_and(|it| is_overdue || *it != self.basis_of(&waiting.change))
-    }
-
-    /// Who has approved a change, and still has the role for that.
-    #[must_use]
-    pub fn valid_approvers(&self, waiting: &WaitingChange) -> BTreeSet<Principal> {
-        let mut valid = waiting.approved_by.clone();
-        valid.retain(|user| self.may_approve(user, waiting).is_ok());
-        valid
-    }
-
-    /// Whether a user may approve a change that another one asked for.
-    fn may_approve(&self, user: &Principal, waiting: &WaitingChange) -> Result<(), Rejection> {
-        let on = Some(waiting.on.as_str());
-        let grants = self.access.grants.get(user.as_str());
-        let mut grants = grants.into_iter().flatten();
-        let may = |grant: &quorate_types::AccessGrant| {
-            grant.includes(waiting.rule.from) && grant.reaches(on)
-        };
-        if self.is_admin(user) || grants.any(may) {
-            return Ok(());
-        }
-        // The name may be another team's.
-        let may_name = |it: &&str| {
-            it.is_empty()
-                || !self.has(Rule::TeamScopes)
-                || self.allow(user, Action::View, on).is_ok()
-        };
-        Err(Rejection::Denied {
-            caller: user.clone(),
-            action: Action::Approve,
-            role: waiting.rule.from,
-            on: on.filter(may_name).map(str::to_owned),
-        })
-    }
-
-    pub(crate) fn decide(
-        &mut self,
-        cx: &mut Context<'_>,
-        term: Term,
-        envelope: &Envelope,
-        number: ChangeNumber,
-        decision: &Decision,
-    ) -> Outcome {
-        let caller = &envelope.principal;
-        let waiting = self.access.approvals.waiting.get(&number);
-        let waiting = waiting.filter(|waiting| waiting.until > self.cluster_time);
-        let mut waiting = waiting
-            .filter(|it| !self.has_lapsed(number, it, envelope.wall))
-            .ok_or(Rejection::UnknownChange { change: number })?
-            .as_ref()
-            .clone();
-        match decision {
-            Decision::Approve => {
-                if waiting.by == *caller {
-                    return Err(Rejection::OwnChange { change: number });
-                }
-                waiting.rule = self.current_rule(&waiting);
-                if let AskedChange::Command(command) = &waiting.change {
-                    // A node that is to be drained may have begun to host another team's set.
-                    waiting.on = self.shard_scope(command).unwrap_or(waiting.on);
-                }
-                self.may_approve(caller, &waiting)?;
-                waiting.approved_by.insert(caller.clone());
-                let valid = self.valid_approvers(&waiting);
-                let missing = waiting.missing(valid.len());
-                if missing == 0 {
-                    if self.has(Rule::ApprovalsLapse) {
-                        waiting.approved_by = valid;
-                    }
-                    return self.make(cx, term, envelope, number, waiting, decision);
-                }
-                let store = Arc::make_mut(&mut self.access.approvals);
-                store.waiting.insert(number, Arc::new(waiting));
-                cx.changed = true;
-                Ok(Reply::Decided {
-                    revision: Revision::ZERO,
-                    missing,
-                    members: None,
-                })
-            }
-            Decision::Reject => {
-                if waiting.by != *caller {
-                    self.may_approve(caller, &waiting)?;
-                }
-                Arc::make_mut(&mut self.access.approvals)
-                    .waiting
-                    .remove(&number);
-                cx.changed = true;
-                Self::done()
-            }
-            Decision::Override { reason } => {
-                self.allow(caller, Action::ChangeAccess, EVERYWHERE)?;
-                validate::within(
-                    Quantity::ReasonSize,
-                    reason.trim().len(),
-                    1,
-                    REASON_BYTES_MAX,
-                )?;
-                let made = Override {
-                    number,
-                    what: self.text(waiting.change.describe()),
-                    asked_by: waiting.by.clone(),
-                    by: caller.clone(),
-                    reason: reason.trim().to_owned(),
-                    at: envelope.wall,
-                };
-                let outcome = self.make(cx, term, envelope, number, waiting, decision)?;
-                let overrides = &mut Arc::make_mut(&mut self.access.approvals).overrides;
-                overrides.push(made);
-                if overrides.len() > OVERRIDES_MAX {
-                    overrides.remove(0);
-                }
-                Ok(outcome)
-            }
-        }
-    }
-
-    /// Makes a change that has its approvals, by the rights that its caller has by then. If it is
-    /// refused, it goes on waiting.
-    fn make(
-        &mut self,
-        cx: &mut Context<'_>,
-        term: Term,
-        envelope: &Envelope,
-        number: ChangeNumber,
-        waiting: WaitingChange,
-        decision: &Decision,
-    ) -> Outcome {
-        let made = (cx.notes.was_on || self.has(Rule::AuditAttribution))
-            .then(|| self.approved(number, &waiting, decision));
-        let members = match waiting.change {
-            AskedChange::Members { action, change, .. } => {
-                self.allow(&waiting.by, action, EVERYWHERE)?;
-                Some(change)
-            }
-            AskedChange::Command(mut command) => {
-                if let Command::Auth {
-                    caller: Some(caller),
-                    ..
-                }
-                | Command::RevokeLease {
-                    caller: Some(caller),
-                    ..
-                } = &mut *command
-                {
-                    caller.auth_revision = self.auth.revision();
-                }
-                let asked = Envelope {
-                    principal: waiting.by,
-                    request: RequestKey::Unkeyed,
-                    trace: envelope.trace,
-                    wall: envelope.wall,
-                    cluster_time: envelope.cluster_time,
-                    contract: envelope.contract,
-                    command: *command,
-                };
-                self.authorize(&asked)?;
-                self.execute_first(cx, term, &asked)?;
-                None
-            }
-        };
-        Arc::make_mut(&mut self.access.approvals)
-            .waiting
-            .remove(&number);
-        cx.changed = true;
-        cx.notes.made = made;
-        Ok(Reply::Decided {
-            revision: Revision::ZERO,
-            missing: 0,
-            members,
-        })
     }
 
     pub(crate) fn drop_waiting_changes(&mut self) {
-        Arc::make_mut(&mut self.access.approvals).waiting.clear();
+        Arc::make_mut(&mut self.approvals).waiting.clear();
     }
 
     /// Skips the numbers that a lost history has used, so that no approval meets another change.
     pub(crate) fn raise_change_numbers(&mut self) {
-        Arc::make_mut(&mut self.access.approvals).last.0 += RESTORE_CHANGES_RAISE;
+        Arc::make_mut(&mut self.approvals).last.0 += RESTORE_CHANGES_RAISE;
     }
 
     /// The command that a change would make.
     pub(crate) fn asked_command(&self, number: ChangeNumber) -> Option<&Command> {
-        self.access.approvals.waiting.get(&number)?.change.command()
+        self.approvals.waiting.get(&number)?.change.command()
+    }
+
+    pub(crate) fn approvals_mut(&mut self) -> &mut ApprovalStore {
+        Arc::make_mut(&mut self.approvals)
+    }
+
+    /// A waiting change, even if it is overdue.
+    pub(crate) fn waiting_change(&self, number: ChangeNumber) -> Option<&WaitingChange> {
+        self.approvals.waiting.get(&number).map(Arc::as_ref)
+    }
+
+    /// What a change was asked about. `None` if that was before feature level 3.
+    pub(crate) fn basis(&self, number: ChangeNumber) -> Option<&Basis> {
+        self.bases.get(&number)
+    }
+
+    /// Keeps a change until it has its approvals, unless its user waits for it already, and drops
+    /// those that are overdue or have `lapsed`. Returns its number, and how many approvals it lacks.
+    pub(crate) fn add_waiting(
+        &mut self,
+        now: Now,
+        cx: &mut Context<'_>,
+        new: WaitingChange,
+        basis: Option<Basis>,
+        lapsed: &BTreeSet<ChangeNumber>,
+    ) -> Result<(ChangeNumber, u32), Rejection> {
+        let store = Arc::make_mut(&mut self.approvals);
+        store
+            .waiting
+            .retain(|number, waiting| waiting.until > now.time && !lapsed.contains(number));
+        let mut all = store.waiting.iter();
+        if let Some((number, same)) =
+            all.find(|(_, old)| old.by == new.by && old.change == new.change)
+        {
+            // Some approvers may have lost their role.
+            let missing = same.missing(same.approved_by.len());
+            return Ok((*number, missing.max(basis.is_some().into())));
+        }
+        store.check_room(&new, basis.is_some())?;
+        let approvals = new.rule.approvals;
+        store.last = store.last.next();
+        store.waiting.insert(store.last, Arc::new(new));
+        let bases = Arc::make_mut(&mut self.bases);
+        bases.retain(|number, _| store.waiting.contains_key(number));
+        bases.extend(basis.map(|basis| (store.last, basis)));
+        cx.changed = true;
+        Ok((store.last, approvals))
+    }
+}
+
+impl Roles<'_> {
+    /// How long a holder has for a handover. While forced transfers need approvals, no command may
+    /// get their effect from a short deadline.
+    pub(crate) fn handover_deadline_ms(&self, spec: &GroupSpec) -> u64 {
+        let is_protected = is_abrupt(spec)
+            && self.now.has(Rule::ApprovalsByEffect)
+            && self.access.approval_rule(Action::ForcedTransfer).is_some();
+        match is_protected {
+            true => HANDOVER_MS_MIN,
+            false => spec.handover_deadline_ms,
+        }
     }
 }
 
 impl WaitingChange {
-    fn missing(&self, approvals: usize) -> u32 {
+    pub(crate) fn missing(&self, approvals: usize) -> u32 {
         let approvals = u32::try_from(approvals).unwrap_or(u32::MAX);
         self.rule.approvals.saturating_sub(approvals)
     }

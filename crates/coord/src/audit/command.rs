@@ -1,17 +1,18 @@
 //! What servers add to the audit log by themselves, from feature level 3 on. No API sends these.
 
+use std::sync::Arc;
+
 use quorate_keys::PublicKey;
 use quorate_record::{Endorsement, Subject};
 use quorate_text::Message;
 use quorate_types::{FeatureLevel, Principal, ReplicaId};
 use serde::{Deserialize, Serialize};
 
-use crate::access::permissions::Needs;
-use crate::command::{Envelope, Subcommand};
-use crate::context::Context;
+use crate::audit::RecordStore;
+use crate::command::Subcommand;
+use crate::command::permissions::Needs;
 use crate::level::Rule;
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::reply::{Outcome, done};
 
 /// A command about the audit log. Positions are encoded: add variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,14 +48,14 @@ impl Subcommand for AuditCommand {
             Self::Denied { user, call, count } => {
                 let subjects = user
                     .iter()
-                    .map(|it| Subject::User(it.to_string()))
+                    .map(|caller| Subject::User(caller.to_string()))
                     .collect();
                 Some((Message::Denied { user, call, count }, subjects))
             }
             Self::DownloadSnapshot => Some((Message::DownloadSnapshot, Vec::new())),
             Self::TransferLeader(to) => Some((
                 Message::TransferLeader {
-                    to: to.map(|it| it.0),
+                    to: to.map(|server| server.0),
                 },
                 vec![Subject::Servers],
             )),
@@ -65,21 +66,22 @@ impl Subcommand for AuditCommand {
     fn size_bytes(&self) -> usize {
         match self {
             Self::Denied { user, call, .. } => {
-                user.as_ref().map_or(0, |it| it.as_str().len()) + call.len()
+                user.as_ref().map_or(0, |caller| caller.as_str().len()) + call.len()
             }
             Self::DownloadSnapshot | Self::TransferLeader(_) => 0,
             Self::Endorse(_) => size_of::<(PublicKey, Endorsement)>(),
         }
     }
+}
 
-    fn effort(&self, _: &State) -> usize {
-        1
-    }
-
-    fn apply(&self, state: &mut State, _: &mut Context<'_>, _: &Envelope) -> Outcome {
+impl AuditCommand {
+    pub(crate) fn apply(&self, record: &mut Arc<RecordStore>) -> Outcome {
         if let Self::Endorse(endorsed) = self {
-            state.key_history_mut().endorse(&endorsed.0, endorsed.1);
+            Arc::make_mut(record)
+                .level3
+                .keys
+                .endorse(&endorsed.0, endorsed.1);
         }
-        State::done()
+        done()
     }
 }

@@ -10,13 +10,13 @@ use quorate_types::{
 
 use crate::access::AccessChange;
 use crate::access::approvals::AskedChange;
-use crate::access::effects::reporting_session;
+use crate::audit::orders::AuditReader;
 use crate::command::Command;
+use crate::command::subjects::reporting_session;
 use crate::command::validate::at_most;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
 use crate::reply::Rejection;
-use crate::state::State;
 
 /// Keeps an item of the audit log within one message, beside its subjects.
 const DETAIL_BYTES_MAX: usize = 256 * 1024;
@@ -100,7 +100,10 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> [Vec<Field>; 2] {
 fn of_new_groups(groups: &[(GroupName, GroupSpec)]) -> Vec<Field> {
     let (mut fields, mut plain) = (Vec::new(), Vec::new());
     for alike in groups.chunk_by(|one, other| one.1 == other.1) {
-        let (names, chosen) = (alike.iter().map(|it| &it.0), Field::chosen(&alike[0].1));
+        let (names, chosen) = (
+            alike.iter().map(|entry| &entry.0),
+            Field::chosen(&alike[0].1),
+        );
         if chosen.is_empty() {
             plain.extend(names);
         } else if groups.len() > 1 {
@@ -142,7 +145,7 @@ fn without_group(spec: &ShardSpec) -> ShardSpec {
     }
 }
 
-impl State {
+impl AuditReader<'_> {
     /// What a waiting change would do to this state.
     #[must_use]
     pub fn describe_change(&self, change: &AskedChange) -> Message {
@@ -170,9 +173,10 @@ impl State {
         }
         match command {
             Command::CreateGroups { groups } => of_new_groups(groups),
-            Command::UpdateGroup { group, spec, .. } => self
-                .group(group)
-                .map_or_else(|| Field::chosen(spec), |it| of_spec_change(&it.spec, spec)),
+            Command::UpdateGroup { group, spec, .. } => self.policy.groups.get(group).map_or_else(
+                || Field::chosen(spec),
+                |group| of_spec_change(&group.spec, spec),
+            ),
             Command::CreateShards { spec, .. } => [
                 Field::chosen(&without_group(spec)),
                 Field::chosen(&spec.group),
@@ -181,8 +185,8 @@ impl State {
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => {
-                let old = self.shard_sets().find(|(name, _)| *name == set);
-                let old = old.map(|(_, it)| it.spec.clone()).unwrap_or_default();
+                let old = self.policy.shards.sets().find(|(name, _)| *name == set);
+                let old = old.map(|(_, set)| set.spec.clone()).unwrap_or_default();
                 [
                     Field::changed(&without_group(&old), &without_group(spec)),
                     of_spec_change(&old.group, &spec.group),
@@ -191,8 +195,9 @@ impl State {
                 .concat()
             }
             Command::Operations(OperationCommand::Cancel(number)) => {
-                let mut all = self.operations();
-                let is_second = all.any(|it| it.0 == *number && it.1.progress.is_cancelled);
+                let mut all = self.operations.iter();
+                let is_second =
+                    all.any(|entry| entry.0 == *number && entry.1.progress.is_cancelled);
                 Vec::from_iter(is_second.then(|| Field::new("stops_running_commands", &true)))
             }
             Command::Rebalance { moves_max, .. } => vec![Field::new("moves_max", moves_max)],
@@ -205,16 +210,22 @@ impl State {
             Command::Access {
                 change: AccessChange::Require { action, rule },
             } => {
-                let old = self.approval_rules().find(|(of, _)| of == action);
+                let old = self
+                    .policy
+                    .nodes
+                    .roles
+                    .access
+                    .approval_rules()
+                    .find(|(of, _)| of == action);
                 old.map_or_else(
-                    || Vec::from_iter(rule.map(|it| Field::new("within_ms", &it.within_ms))),
+                    || Vec::from_iter(rule.map(|rule| Field::new("within_ms", &rule.within_ms))),
                     |(_, old)| Field::changed(&Some(old), rule),
                 )
             }
             Command::Access {
                 change: AccessChange::KeepRecord { kept_ms },
             } => {
-                vec![Field::replacing("kept_ms", &self.record_kept_ms(), kept_ms)]
+                vec![Field::replacing("kept_ms", &self.record.kept_ms(), kept_ms)]
             }
             Command::Auth {
                 change: AuthChange::AddUser { password, .. },
@@ -240,13 +251,18 @@ impl State {
     }
 
     fn fields_of_session(&self, id: SessionId) -> Vec<Field> {
-        let fields = self.session(id).map(|it| {
+        let fields = self.policy.nodes.sessions.get(id).map(|session| {
             [
-                Field::new("user", &it.principal),
-                Field::new("node", &it.node),
+                Field::new("user", &session.principal),
+                Field::new("node", &session.node),
             ]
         });
-        let agents = self.agents().filter(|(_, it)| it.session == id);
+        let agents = self
+            .policy
+            .nodes
+            .agents
+            .present()
+            .filter(|(_, agent)| agent.session == id);
         let agents = agents.map(|(name, _)| Field::new("agent", name));
         // Leave out the keys' names: readers of the audit log may lack the right to see them.
         let has_keys = self.kv.lease_keys(id.0).next().is_some();
@@ -287,8 +303,9 @@ mod tests {
     fn a_heading_that_is_too_long_still_separates_its_values_from_the_earlier_ones() {
         let long = "x".repeat(DETAIL_BYTES_MAX);
         let all = [("groups", "a"), ("groups", &long), ("weight", "2")];
-        let (shown, omitted) = within_limit(all.map(|(name, it)| Field::new(name, &it)).into());
-        let names = Vec::from_iter(shown.iter().map(|it| it.name.as_str()));
+        let (shown, omitted) =
+            within_limit(all.map(|(name, value)| Field::new(name, &value)).into());
+        let names = Vec::from_iter(shown.iter().map(|field| field.name.as_str()));
         assert_eq!((names, omitted), (vec!["groups", "groups", "weight"], 1));
         assert_eq!(shown[1].new, "(not shown)");
     }

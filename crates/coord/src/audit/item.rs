@@ -32,10 +32,12 @@ impl RecordedItem {
     pub fn encode(&self) -> Vec<u8> {
         let mut item = self.without_keys.clone();
         // The stored order has tenures last.
-        let tenures = item.changes.pop_if(|it| matches!(it, Change::Tenures(_)));
-        let keys = self.keys.iter().map(|it| Change::Key {
-            key: it.key.to_vec(),
-            is_deleted: it.is_deleted,
+        let tenures = item
+            .changes
+            .pop_if(|change| matches!(change, Change::Tenures(_)));
+        let keys = self.keys.iter().map(|key| Change::Key {
+            key: key.key.to_vec(),
+            is_deleted: key.is_deleted,
         });
         item.changes.extend(keys.chain(tenures));
         item.encode()
@@ -51,7 +53,7 @@ mod tests {
 
     #[test]
     fn keys_are_stored_between_the_order_and_the_tenures() {
-        let restore = State::new().record_restore(State::new().record_tree());
+        let restore = State::new().record_restore(State::new().record().tree());
         let mut item = Item::decode(&restore).unwrap();
         let tenures = Moves::pack(Vec::new(), item.revision);
         item.changes.push(Change::Tenures(tenures));

@@ -34,7 +34,7 @@ impl KvOp {
             return 0;
         };
         let ops = txn.success.iter().chain(&txn.failure);
-        txn.compare.len() + ops.map(|it| 1 + it.txn_entries()).sum::<usize>()
+        txn.compare.len() + ops.map(|op| 1 + op.txn_entries()).sum::<usize>()
     }
 
     /// Its approximate encoded size in bytes.

@@ -1,14 +1,15 @@
 //! Limits of users' input, checked before anything changes: a refusal has no partial effect.
 
-use crate::groups::contract::CONTRACT_VERSIONS;
-use crate::kv::commands::ALARMS_MAX;
-use crate::reply::Rejection;
-use crate::sessions::spec::{NodeSpec, TTL_MS_MAX, TTL_MS_MIN};
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     BATCH_MAX, ContenderSpec, DeposeQuorum, ElectionPolicy, GroupSpec, REASON_BYTES_MAX,
     SPEC_BYTES_MAX,
 };
+
+use crate::apply::kv::ALARMS_MAX;
+use crate::groups::contract::CONTRACT_VERSIONS;
+use crate::reply::Rejection;
+use crate::sessions::spec::{NodeSpec, TTL_MS_MAX, TTL_MS_MIN};
 
 /// Longest deadline, minimum tenure or cool-down in milliseconds: one day.
 pub const DEADLINE_MS_MAX: u64 = 86_400_000;

@@ -9,10 +9,9 @@ use std::sync::Arc;
 
 use crate::groups::group::GroupBody;
 
-/// So many changes of an apply are made without looking for equal ones. Most applies change one
-/// group.
+/// The first changes of an apply skip the search for an equal body: most applies change one group.
 const FEW: usize = 4;
-/// How many bodies are remembered at first. Where more than that take turns, it becomes more.
+/// The initial size of the cache of bodies. It grows when entries keep displacing each other.
 const PLACES_MIN: usize = 64;
 const PLACES_MAX: usize = 16_384;
 
@@ -49,7 +48,7 @@ fn mix(all: u64, one: u64) -> u64 {
 }
 
 impl Alike {
-    /// An equal body of before, or this one, which is then remembered.
+    /// Returns a cached equal body, or else caches this one.
     pub(crate) fn share(&mut self, body: GroupBody) -> Arc<GroupBody> {
         self.changes += 1;
         if self.changes <= FEW {

@@ -13,28 +13,60 @@ use quorate_types::{
 use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
-use crate::groups::GroupId;
-use crate::groups::elect::missing_label;
-use crate::groups::group::{Contender, GroupBody, Pending, PendingKind};
+use crate::groups::eligibility::missing_label;
+use crate::groups::group::{Contender, Group, GroupBody, Pending, PendingKind};
 use crate::groups::handover::Retry;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::groups::shard_facts::GroupNotice;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
+use crate::level::Now;
+use crate::reply::{Outcome, Rejection, done};
+use crate::sessions::{Node, SessionStore};
 
 /// A session that stands in consecutive groups of a command with the same spec.
-struct Candidacy {
+pub(crate) struct Candidacy {
     key: SessionKey,
     node: NodeName,
-    priority: i32,
+
     configuration: Arc<ProposedConfiguration>,
+    /// The group in which it stood last.
+    last: GroupId,
 }
 
-impl State {
+impl Candidacy {
+    pub(crate) fn new(sessions: &SessionStore, key: SessionKey) -> Result<Self, Rejection> {
+        Ok(Self {
+            key,
+            node: sessions.node_of(key)?,
+            configuration: Arc::default(),
+            last: GroupId(0),
+        })
+    }
+}
+
+pub(super) fn not_eligible(group: &Group, node: &NodeName, why: Message) -> Rejection {
+    Rejection::NotEligible {
+        group: group.key.name.clone(),
+        node: node.clone(),
+        why: why.into(),
+    }
+}
+
+/// Refuses a node that lacks a label which the group requires.
+pub(super) fn check_labels(group: &Group, node: &Node, now: Now) -> Result<(), Rejection> {
+    missing_label(group, node).map_or(Ok(()), |(key, value)| {
+        let (key, value) = (now.excerpt(key), now.excerpt(value));
+        Err(not_eligible(
+            group,
+            &node.spec.name,
+            Message::LacksLabel { key, value },
+        ))
+    })
+}
+
+impl GroupStore {
     /// The group with this name, unless it is being deleted.
-    pub(super) fn find_group(&self, name: &GroupName) -> Result<GroupId, Rejection> {
-        let id = self.groups.derived.names.get(name).copied();
-        let id = id.ok_or_else(|| Rejection::UnknownGroup {
-            group: name.clone(),
-        })?;
+    pub(super) fn find(&self, name: &GroupName) -> Result<GroupId, Rejection> {
+        let id = self.find_any(name)?;
         if self.by_id(id).deleting {
             Err(Rejection::GroupDeleting {
                 group: name.clone(),
@@ -46,50 +78,34 @@ impl State {
 
     /// Like [`find_group`](Self::find_group), but first tries the group created after `last`:
     /// long lists mostly name groups in that order.
-    fn find_group_after(&self, last: GroupId, name: &GroupName) -> Result<GroupId, Rejection> {
-        match self.group_by(GroupId(last.0.saturating_add(1))) {
+    fn find_after(&self, last: GroupId, name: &GroupName) -> Result<GroupId, Rejection> {
+        match self.try_by_id(GroupId(last.0.saturating_add(1))) {
             Some(next) if next.key.name == *name && !next.deleting => Ok(next.id),
-            _ => self.find_group(name),
+            _ => self.find(name),
         }
     }
 
-    pub(crate) fn batch_outcome(refused: Vec<(u32, Rejection)>) -> Outcome {
-        if refused.is_empty() {
-            Self::done()
-        } else {
-            Ok(Reply::Partly {
-                revision: Revision::ZERO,
-                refused,
-            })
+    fn expect_revision(&self, id: GroupId, expected: Option<Revision>) -> Result<(), Rejection> {
+        let group = self.by_id(id);
+        match expected {
+            Some(expected) if expected != group.spec_revision => Err(Rejection::RevisionMismatch {
+                group: group.key.name.clone(),
+                expected,
+                found: group.spec_revision,
+            }),
+            _ => Ok(()),
         }
     }
 
-    pub(crate) fn create_groups(
-        &mut self,
-        cx: &mut Context<'_>,
-        groups: &[(GroupName, impl Borrow<GroupSpec>)],
-    ) -> Outcome {
-        self.check_new_groups(groups)?;
-        let created = self.revision_next();
-        cx.events.reserve(groups.len());
-        // Groups that are created together mostly have the same spec, and then share their body.
-        for alike in groups.chunk_by(|(_, a), (_, b)| a.borrow() == b.borrow()) {
-            let spec = Arc::new(alike[0].1.borrow().clone());
-            let body = self.groups.alike.share(GroupBody::new(spec, created));
-            for (name, _) in alike {
-                self.groups.last = GroupId(self.groups.last.0 + 1);
-                let key = GroupKey {
-                    name: name.clone(),
-                    created,
-                };
-                self.file_group(self.groups.last, key.clone(), Arc::clone(&body));
-                cx.moved.push(self.groups.last);
-                cx.emit(Event::GroupCreated { group: key });
-            }
-        }
-        Self::done()
+    /// The group with this name, even if it is being deleted.
+    pub(crate) fn find_any(&self, name: &GroupName) -> Result<GroupId, Rejection> {
+        self.id_of(name).ok_or_else(|| Rejection::UnknownGroup {
+            group: name.clone(),
+        })
     }
+}
 
+impl GroupReader<'_> {
     fn check_new_groups(
         &self,
         groups: &[(GroupName, impl Borrow<GroupSpec>)],
@@ -107,10 +123,10 @@ impl State {
         let mut names = BTreeSet::new();
         for (name, spec) in groups {
             validate::group(spec.borrow())?;
-            let created = match self.find_group(name) {
-                Ok(id) => self.by_id(id).key.created,
+            let created = match self.groups.find(name) {
+                Ok(id) => self.groups.by_id(id).key.created,
                 Err(Rejection::UnknownGroup { .. }) if names.insert(name) => continue,
-                Err(Rejection::UnknownGroup { .. }) => self.revision_next(),
+                Err(Rejection::UnknownGroup { .. }) => self.now.revision_next(),
                 Err(deleting) => return Err(deleting),
             };
             let group = name.clone();
@@ -118,17 +134,33 @@ impl State {
         }
         Ok(())
     }
+}
 
-    fn expect_revision(&self, id: GroupId, expected: Option<Revision>) -> Result<(), Rejection> {
-        let group = self.by_id(id);
-        match expected {
-            Some(expected) if expected != group.spec_revision => Err(Rejection::RevisionMismatch {
-                group: group.key.name.clone(),
-                expected,
-                found: group.spec_revision,
-            }),
-            _ => Ok(()),
+impl GroupWriter<'_> {
+    pub(crate) fn create_groups(
+        &mut self,
+        cx: &mut Context<'_>,
+        groups: &[(GroupName, impl Borrow<GroupSpec>)],
+    ) -> Outcome {
+        self.reader().check_new_groups(groups)?;
+        let created = self.now.revision_next();
+        cx.events.reserve(groups.len());
+        // Groups that are created together mostly have the same spec, and then share their body.
+        for alike in groups.chunk_by(|(_, a), (_, b)| a.borrow() == b.borrow()) {
+            let spec = Arc::new(alike[0].1.borrow().clone());
+            let body = self.groups.alike.share(GroupBody::new(spec, created));
+            for (name, _) in alike {
+                self.groups.last = GroupId(self.groups.last.0 + 1);
+                let key = GroupKey {
+                    name: name.clone(),
+                    created,
+                };
+                self.file_group(self.groups.last, key.clone(), Arc::clone(&body));
+                cx.moved.push(self.groups.last);
+                cx.emit(Event::GroupCreated { group: key });
+            }
         }
+        done()
     }
 
     pub(crate) fn update_group(
@@ -138,23 +170,23 @@ impl State {
         spec: Arc<GroupSpec>,
         expected: Option<Revision>,
     ) -> Outcome {
-        let id = self.find_group(name)?;
-        self.expect_revision(id, expected)?;
+        let id = self.groups.find(name)?;
+        self.groups.expect_revision(id, expected)?;
         validate::group(&spec)?;
-        if self.by_id(id).spec == spec {
-            return Self::done();
+        if self.groups.by_id(id).spec == spec {
+            return done();
         }
-        let revision = self.revision_next();
+        let revision = self.now.revision_next();
         self.edit(id, |group| {
             group.spec = spec;
             group.spec_revision = revision;
         });
         cx.emit(Event::GroupUpdated {
-            group: self.by_id(id).key.clone(),
+            group: self.groups.by_id(id).key.clone(),
         });
         cx.dirty.insert(id);
         self.groups.balance.trigger();
-        Self::done()
+        done()
     }
 
     pub(crate) fn delete_group(
@@ -163,16 +195,16 @@ impl State {
         name: &GroupName,
         expected: Option<Revision>,
     ) -> Outcome {
-        let id = self.find_group(name)?;
-        self.expect_revision(id, expected)?;
-        if self.is_shard(id) {
+        let id = self.groups.find(name)?;
+        self.groups.expect_revision(id, expected)?;
+        if self.shards.is_shard(id) {
             return Err(Rejection::CannotChangeShard {
                 shard: name.clone(),
                 why: Message::ShardNotDeletable.into(),
             });
         }
         self.stop_tenure(cx, id, Cause::Deleted);
-        if self.by_id(id).phase == Phase::Vacant {
+        if self.groups.by_id(id).phase == Phase::Vacant {
             self.remove_group(cx, id);
         } else {
             self.edit(id, |group| {
@@ -181,84 +213,48 @@ impl State {
             });
             cx.changed = true;
         }
-        Self::done()
+        done()
     }
 
+    /// Makes a session a contender, or changes its spec. Deliver the notices before the next call.
     pub(crate) fn contend(
         &mut self,
         cx: &mut Context<'_>,
         caller: &Principal,
-        key: SessionKey,
-        groups: &[(GroupName, ContenderSpec)],
-    ) -> Outcome {
-        let Some(node) = self.unrevoked(key)?.node.clone() else {
-            return Err(Rejection::NotANode { session: key.id });
-        };
-        validate::batch(Quantity::Groups, groups.len())?;
-        let mut refused = Vec::new();
-        // Most nodes stand in all their groups with the same spec: share what it makes of them.
-        let mut candidacy = Candidacy {
-            key,
-            node,
-            priority: 0,
-            configuration: Arc::default(),
-        };
-        let mut last = GroupId(0);
-        for (at, (name, spec)) in (0..).zip(groups) {
-            if *candidacy.configuration != spec.configuration {
-                candidacy.configuration = Arc::new(spec.configuration.clone());
-            }
-            candidacy.priority = spec.priority;
-            let done = self
-                .allow(caller, Action::Contend, Some(name.as_str()))
-                .and_then(|()| {
-                    validate::contender(spec)?;
-                    last = self.find_group_after(last, name)?;
-                    self.contend_one(cx, last, &candidacy)
-                });
-            if let Err(rejection) = done {
-                refused.push((at, rejection));
-            }
-        }
-        Self::batch_outcome(refused)
-    }
-
-    fn contend_one(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        candidacy: &Candidacy,
+        candidacy: &mut Candidacy,
+        (name, spec): (&GroupName, &ContenderSpec),
     ) -> Result<(), Rejection> {
-        let Candidacy { key, node, .. } = candidacy;
-        let group = self.by_id(id);
-        let name = &group.key.name;
-        let filed = self.node(node).expect("a live session's node is filed");
-        if let Some((key, value)) = missing_label(group, filed) {
-            let why = Message::LacksLabel {
-                key: self.excerpt(key),
-                value: self.excerpt(value),
-            }
-            .into();
-            return Err(Rejection::NotEligible {
-                group: name.clone(),
-                node: node.clone(),
-                why,
-            });
+        // Most nodes stand in all their groups with the same spec: share what it makes of them.
+        if *candidacy.configuration != spec.configuration {
+            candidacy.configuration = Arc::new(spec.configuration.clone());
         }
-        if !self.may_host(id, node) {
-            return Err(Rejection::NotEligible {
-                group: name.clone(),
-                node: node.clone(),
-                why: Message::NotAHost.into(),
-            });
+
+        self.roles
+            .allow(caller, Action::Contend, Some(name.as_str()))?;
+        validate::contender(spec)?;
+        let id = self.groups.find_after(candidacy.last, name)?;
+        candidacy.last = id;
+        let Candidacy { key, node, .. } = &*candidacy;
+        let group = self.groups.by_id(id);
+        let filed = self
+            .sessions
+            .node(node)
+            .expect("a live session's node is filed");
+        check_labels(group, filed, self.now)?;
+        let is_contending = group.contenders.contains_key(&key.id);
+        if !self
+            .shards
+            .may_host(self.now, id, node, key.id, is_contending)
+        {
+            return Err(not_eligible(group, node, Message::NotAHost));
         }
-        if self.has_replica_set(id) {
+        if self.shards.has_replica_set(id) {
             validate::replica_endpoints(&candidacy.configuration.endpoints)?;
         }
         let before = group.contenders.get(&key.id).cloned();
-        let since = before.as_ref().map_or(self.cluster_time, |c| c.since);
+        let since = before.as_ref().map_or(self.now.time, |c| c.since);
         let contender = Contender {
-            priority: candidacy.priority,
+            priority: spec.priority,
             configuration: Arc::clone(&candidacy.configuration),
             withdrawing: false,
             since,
@@ -271,18 +267,14 @@ impl State {
         let (phase, spread) = (group.phase, group.spec.spread);
         self.change(id, |group| group.set_contender(key.id, contender));
         if is_new {
-            self.note_contending(key.id, id, true);
+            self.groups.note_contending(key.id, id, true);
         }
-        self.on_contending(cx, id, node);
+        if self.shards.is_shard(id) {
+            cx.notices.push((id, GroupNotice::Contending(node.clone())));
+        }
         cx.changed = true;
         cx.dirty.insert(id);
-        if returns
-            && self
-                .by_id(id)
-                .pending
-                .as_ref()
-                .is_some_and(|p| p.kind == PendingKind::Withdrawal)
-        {
+        if returns && self.groups.by_id(id).is_pending(PendingKind::Withdrawal) {
             self.call_off(cx, id);
         }
         match phase {
@@ -295,7 +287,7 @@ impl State {
 
     /// Drops a pending handover, whether or not the holder is draining.
     pub(super) fn call_off(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        if self.by_id(id).phase == Phase::Draining {
+        if self.groups.by_id(id).phase == Phase::Draining {
             self.stop_drain(cx, id, Cause::Aborted, Retry::Never);
         } else {
             self.edit(id, |group| group.pending = None);
@@ -304,39 +296,9 @@ impl State {
         }
     }
 
-    pub(crate) fn withdraw(
-        &mut self,
-        cx: &mut Context<'_>,
-        key: SessionKey,
-        groups: &[GroupName],
-    ) -> Outcome {
-        let Some(node) = self.live(key).map(|session| session.node.clone()) else {
-            return Err(Rejection::UnknownSession { session: key.id });
-        };
-        validate::batch(Quantity::Groups, groups.len())?;
-        let mut refused = Vec::new();
-        for (at, name) in groups.iter().enumerate() {
-            match self.groups.derived.names.get(name).copied() {
-                Some(id) => {
-                    if let Some(node) = &node {
-                        self.stop_leaving(cx, id, node);
-                    }
-                    self.withdraw_one(cx, key, id);
-                }
-                None => refused.push((
-                    at as u32,
-                    Rejection::UnknownGroup {
-                        group: name.clone(),
-                    },
-                )),
-            }
-        }
-        Self::batch_outcome(refused)
-    }
-
-    pub(crate) fn withdraw_one(&mut self, cx: &mut Context<'_>, key: SessionKey, id: GroupId) {
-        let now = self.cluster_time;
-        let group = self.by_id(id);
+    pub(crate) fn withdraw(&mut self, cx: &mut Context<'_>, key: SessionKey, id: GroupId) {
+        let now = self.now.time;
+        let group = self.groups.by_id(id);
         let Some(contender) = group.contenders.get(&key.id) else {
             return;
         };
@@ -349,7 +311,7 @@ impl State {
         self.note_voters(id);
         if is_holder && phase != Phase::Preparing {
             self.edit(id, |group| {
-                let from = group.tenure.as_ref().and_then(|t| t.node.clone());
+                let from = group.holder_node().cloned();
                 group
                     .contenders
                     .get_mut(&key.id)
@@ -376,6 +338,6 @@ impl State {
             self.leave_aside(cx, id, key.id, Cause::Withdrawn);
         }
         self.drop_contender(id, key.id);
-        self.reconsider_poll(cx, id);
+        self.reader().reconsider_poll(cx, id);
     }
 }

@@ -1,19 +1,19 @@
 //! Deadlines on cluster time: of polls, preparations, handovers, cool-downs and minimum tenures.
 
-use crate::context::Context;
-use crate::groups::GroupId;
-use crate::groups::handover::Retry;
-use crate::state::State;
 use quorate_types::{Cause, OverduePolicy, Phase};
+
+use crate::context::Context;
+use crate::groups::handover::Retry;
+use crate::groups::{GroupId, GroupWriter};
 
 /// Most deadlines fired in one apply. The rest stay due, and the leader proposes `Advance` again.
 pub(crate) const DEADLINES_FIRED_MAX: usize = 10_000;
 
-impl State {
+impl GroupWriter<'_> {
     /// Fires all due deadlines, so that the next command finds the state as of its cluster time.
     pub(crate) fn fire_deadlines(&mut self, cx: &mut Context<'_>) {
         // Collected first: a deadline set by firing waits for the next entry, even if it is due.
-        let now = self.cluster_time;
+        let now = self.now.time;
         let due = self
             .groups
             .derived
@@ -27,14 +27,14 @@ impl State {
     }
 
     fn fire(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        match self.by_id(id).phase {
+        match self.groups.by_id(id).phase {
             Phase::Vacant | Phase::Active => {
                 self.set_wake(id, None);
                 cx.dirty.insert(id);
             }
             Phase::Polling => self.settle_poll(cx, id, true),
             Phase::Preparing => self.end_tenure(cx, id, Cause::Overdue, None),
-            Phase::Draining => match self.by_id(id).spec.handover_overdue {
+            Phase::Draining => match self.groups.by_id(id).spec.handover_overdue {
                 OverduePolicy::Abort => self.stop_drain(cx, id, Cause::Overdue, Retry::Later),
                 OverduePolicy::Revoke => self.revoke_tenure(cx, id, Cause::Overdue),
             },

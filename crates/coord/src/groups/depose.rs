@@ -15,11 +15,10 @@ use quorate_types::{
 use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
-use crate::groups::GroupId;
 use crate::groups::group::{Group, GroupBody};
 use crate::groups::rare::RareMap;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
+use crate::reply::{Outcome, Rejection, done};
 
 /// Most reports kept with a deposed tenure.
 pub const REPORTS_KEPT_MAX: usize = 16;
@@ -35,15 +34,31 @@ impl GroupBody {
     }
 }
 
-impl State {
+impl GroupStore {
+    /// The group of a tenure, provided that the tenure is its current one.
+    pub(crate) fn reported(&self, tenure: &TenureId) -> Result<GroupId, Rejection> {
+        let id = self.find_any(&tenure.group)?;
+        let group = self.by_id(id);
+        if group.tenure_key().as_ref() == Some(tenure) {
+            return Ok(id);
+        }
+        let current: Option<TenureNumber> = group.tenure.as_ref().map(|t| t.number);
+        Err(Rejection::StaleTenure {
+            tenure: tenure.clone(),
+            current,
+        })
+    }
+}
+
+impl<'a> GroupReader<'a> {
     /// The reports about the holder that count now: fresh ones, by contenders whose session is not
     /// revoked. Once the holder is deposed, the reports that deposed it.
-    pub fn fault_reports<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = &'a FaultReport> {
+    pub fn fault_reports(self, group: &'a Group) -> impl Iterator<Item = &'a FaultReport> {
         let window_ms = group.spec.depose_window_ms;
         let reports = group.tenure.iter().flat_map(|t| t.reports.values());
         reports.filter(move |report| {
             group.phase == Phase::Revoking
-                || self.cluster_time < ClusterTime(report.at_ms).plus_ms(window_ms)
+                || self.now.time < ClusterTime(report.at_ms).plus_ms(window_ms)
                     && self.is_live_contender(group, report.session)
         })
     }
@@ -57,27 +72,12 @@ impl State {
     }
 
     fn is_live_contender(&self, group: &Group, session: SessionId) -> bool {
-        group.contenders.contains_key(&session) && self.may_take_part(session, &group.key.name)
+        group.contenders.contains_key(&session)
+            && self.nodes.may_take_part(session, &group.key.name)
     }
+}
 
-    /// The group of a tenure, provided that the tenure is its current one.
-    fn reported(&self, tenure: &TenureId) -> Result<GroupId, Rejection> {
-        let name = &tenure.group;
-        let id = self.groups.derived.names.get(name).copied();
-        let id = id.ok_or_else(|| Rejection::UnknownGroup {
-            group: name.clone(),
-        })?;
-        let group = self.by_id(id);
-        if group.tenure_key().as_ref() == Some(tenure) {
-            return Ok(id);
-        }
-        let current: Option<TenureNumber> = group.tenure.as_ref().map(|t| t.number);
-        Err(Rejection::StaleTenure {
-            tenure: tenure.clone(),
-            current,
-        })
-    }
-
+impl GroupWriter<'_> {
     pub(crate) fn report_faulty(
         &mut self,
         cx: &mut Context<'_>,
@@ -85,10 +85,10 @@ impl State {
         tenure: &TenureId,
         reason: &str,
     ) -> Outcome {
-        let node = self.unrevoked(key)?.node.clone();
+        let node = self.sessions.unrevoked(key)?.node.clone();
         validate::reason(reason)?;
-        let id = self.reported(tenure)?;
-        let group = self.by_id(id);
+        let id = self.groups.reported(tenure)?;
+        let group = self.groups.by_id(id);
         let refused = |why: Message| Rejection::MayNotReport {
             group: group.key.name.clone(),
             session: key.id,
@@ -97,7 +97,7 @@ impl State {
         let Some(node) = node.filter(|_| group.contenders.contains_key(&key.id)) else {
             return Err(refused(Message::NotContending));
         };
-        if !self.may_take_part(key.id, &group.key.name) {
+        if !self.nodes().may_take_part(key.id, &group.key.name) {
             return Err(refused(Message::LacksRole));
         }
         if group.holder() == Some(key.id) {
@@ -109,7 +109,7 @@ impl State {
         match group.phase {
             Phase::Active | Phase::Draining => {}
             // The tenure is being revoked already.
-            Phase::Revoking => return Self::done(),
+            Phase::Revoking => return done(),
             Phase::Vacant | Phase::Polling | Phase::Preparing => {
                 return Err(Rejection::WrongPhase {
                     group: group.key.name.clone(),
@@ -122,10 +122,11 @@ impl State {
             session: key.id,
             node,
             reason: reason.into(),
-            at_ms: self.cluster_time.0,
+            at_ms: self.now.time.0,
         };
         // Drop expired reports now, so that only those of the last window are kept.
         let mut kept: RareMap<_, _> = self
+            .reader()
             .fault_reports(group)
             .map(|report| (report.session, report.clone()))
             .collect();
@@ -139,17 +140,17 @@ impl State {
             tenure: tenure.clone(),
             report: Box::new(report),
         });
-        let needed = self.fault_reports_needed(self.by_id(id));
+        let needed = self.reader().fault_reports_needed(self.groups.by_id(id));
         if needed.is_some_and(|needed| count >= u64::from(needed)) {
             self.depose(cx, id);
         }
-        Self::done()
+        done()
     }
 
     /// Revokes the tenure and records the reports. Minimum tenure prevents only unnecessary moves.
     fn depose(&mut self, cx: &mut Context<'_>, id: GroupId) {
         self.revoke_tenure(cx, id, Cause::Deposed);
-        let (tenure, key) = self.tenure_of(id);
+        let (tenure, key) = self.groups.tenure_of(id);
         let reports = tenure.reports.values().cloned().collect();
         cx.emit(Event::HolderDeposed {
             tenure: key,
@@ -163,11 +164,9 @@ impl State {
         key: SessionKey,
         tenure: &TenureId,
     ) -> Outcome {
-        if self.live(key).is_none() {
-            return Err(Rejection::UnknownSession { session: key.id });
-        }
-        let id = self.reported(tenure)?;
-        let group = self.by_id(id);
+        self.sessions.find(key)?;
+        let id = self.groups.reported(tenure)?;
+        let group = self.groups.by_id(id);
         if group.phase == Phase::Revoking {
             return Err(Rejection::WrongPhase {
                 group: group.key.name.clone(),
@@ -186,7 +185,7 @@ impl State {
                 session: key,
             });
         }
-        Self::done()
+        done()
     }
 }
 

@@ -1,14 +1,72 @@
 //! Explains a group for `quorate why`: who holds it, why, and why no other contender does.
 
 use quorate_types::{
-    ClusterTime, FaultReport, FencingToken, GroupKey, NodeName, Phase, Predecessor, SessionId,
-    TenureNumber,
+    ClusterTime, FaultReport, FencingToken, GroupKey, NodeAdmission, NodeName, Phase, Predecessor,
+    SessionId, TenureNumber,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::groups::elect::{Bid, Exclusion};
+use crate::groups::GroupReader;
+use crate::groups::elect::Bid;
+use crate::groups::eligibility::{ContenderFacts, Obstacle, Purpose, missing_label};
 use crate::groups::group::{Cooldown, Criterion, Group, PastTenure, Pending, Successor};
-use crate::state::State;
+use crate::level::Now;
+
+/// Why a contender is not elected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Exclusion {
+    /// Its session is revoked.
+    SessionRevoked,
+    /// It has withdrawn.
+    Withdrawing,
+    /// Its node is cordoned or draining.
+    NotOpen {
+        /// Cordoned or draining.
+        admission: NodeAdmission,
+    },
+    /// Its node lacks a required label.
+    Label {
+        /// The label.
+        key: String,
+        /// The value required.
+        value: String,
+    },
+    /// It failed here and is cooling down.
+    CoolingDown {
+        /// Until when.
+        until: ClusterTime,
+        /// Failures in a row.
+        failures: u32,
+    },
+    /// Its node holds as many tenures as it may.
+    TenuresMax {
+        /// The limit.
+        limit: u32,
+    },
+    /// Its node prepares as many tenures as it may.
+    PreparingMax {
+        /// The limit.
+        limit: u32,
+    },
+    /// It held the last tenure, so it is elected only if nobody else is eligible.
+    HeldLast,
+    /// It is eligible, but the holder is better.
+    Outranked {
+        /// The criterion that decides.
+        by: Criterion,
+    },
+    /// It would win an election now, but leadership does not move for so little, or so soon.
+    HolderStays {
+        /// The criterion by which it would win.
+        by: Criterion,
+    },
+    /// Its copy is not in the shard's replica set.
+    NotAMember,
+    /// A step of an operation needs its node to follow in this group.
+    InStep,
+    /// Its user lacks the role for this group, or it has no user yet.
+    LacksRole,
+}
 
 /// The current tenure, explained.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,27 +133,30 @@ pub struct Explanation {
     pub now: ClusterTime,
 }
 
-impl State {
+impl GroupReader<'_> {
     /// Explains why a group is led as it is, by the same rules that elect.
     #[must_use]
     pub fn explain(&self, name: &quorate_types::GroupName) -> Option<Explanation> {
-        let group = self.group(name)?;
-        let holder = self.holder_bid(group);
-        let others = group
+        let group = self.groups.get(name)?;
+        let contest = self.contest(group);
+        let holder = contest.holder_bid();
+        let purpose = Purpose::Lead {
+            prepares: group.is_prepared_for(),
+        };
+        let others = contest
             .contenders
             .iter()
-            .filter(|(session, _)| Some(**session) != group.holder());
+            .filter(|facts| Some(facts.session) != group.holder());
         let others = others
-            .map(|(session, contender)| ExplainedContender {
-                session: *session,
-                node: self
-                    .session(*session)
-                    .and_then(|s| s.node.clone())
-                    .expect("a contender is a live node"),
-                priority: contender.priority,
-                excluded: match self.bid(group, *session, contender, group.is_prepared_for()) {
-                    Err(exclusion) => Some(exclusion),
-                    Ok(bid) => judged(group, &bid, holder.as_ref()),
+            .map(|facts| ExplainedContender {
+                session: facts.session,
+                node: facts.name().clone(),
+                priority: facts.contender.priority,
+                excluded: match contest.bid(facts.session, purpose) {
+                    Some(bid) => judged(group, &bid, holder.as_ref()),
+                    None => facts
+                        .obstacle(purpose)
+                        .and_then(|obstacle| exclusion(facts, obstacle, self.now)),
                 },
             })
             .collect();
@@ -121,14 +182,48 @@ impl State {
             cooldowns: group
                 .cooldowns
                 .iter()
-                .filter(|c| c.until > self.cluster_time)
+                .filter(|c| c.until > self.now.time)
                 .cloned()
                 .collect(),
             predecessor: group.predecessor,
             history: group.history.to_vec(),
-            now: self.cluster_time,
+            now: self.now.time,
         })
     }
+}
+
+/// An obstacle to leading, with the values that show it.
+fn exclusion(facts: &ContenderFacts<'_>, obstacle: Obstacle, now: Now) -> Option<Exclusion> {
+    let node = facts.node;
+    Some(match obstacle {
+        Obstacle::SessionRevoked => Exclusion::SessionRevoked,
+        Obstacle::LacksRole => Exclusion::LacksRole,
+        Obstacle::Withdrawing => Exclusion::Withdrawing,
+        Obstacle::NotOpen => Exclusion::NotOpen {
+            admission: node.admission,
+        },
+        Obstacle::LacksLabel => {
+            let (key, value) = missing_label(facts.group, node)?;
+            let (key, value) = (now.excerpt(key), now.excerpt(value));
+            Exclusion::Label { key, value }
+        }
+        Obstacle::InStep => Exclusion::InStep,
+        Obstacle::OutsiderUnderHolder => Exclusion::NotAMember,
+        Obstacle::CoolingDown => {
+            let &Cooldown {
+                until, failures, ..
+            } = facts.cooldown()?;
+            Exclusion::CoolingDown { until, failures }
+        }
+        Obstacle::TenuresMax => Exclusion::TenuresMax {
+            limit: node.spec.max_tenures,
+        },
+        Obstacle::PreparingMax => Exclusion::PreparingMax {
+            limit: node.spec.max_preparing,
+        },
+        // The row of `Lead` has no others.
+        _ => return None,
+    })
 }
 
 fn judged(group: &Group, bid: &Bid, holder: Option<&Bid>) -> Option<Exclusion> {

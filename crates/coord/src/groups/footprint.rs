@@ -11,9 +11,8 @@ use quorate_types::{ClusterTime, GroupKey, NodeName, Phase, Position, SessionId}
 use crate::groups::group::{Group, GroupBody, PendingKind};
 use crate::groups::rare::RareMap;
 use crate::groups::set::GroupSet;
-use crate::groups::{Derived, GroupId, Seat};
+use crate::groups::{Derived, GroupId, GroupReader, GroupStore, GroupWriter, Seat};
 use crate::sessions::Node;
-use crate::state::State;
 
 /// A group after a change, and its body before.
 pub(crate) struct Changed {
@@ -52,11 +51,7 @@ impl<'a> Footprint<'a> {
             weight: u64::from(group.spec.weight),
             preparing: group.phase == Phase::Preparing,
             draining,
-            spreading: draining
-                && group
-                    .pending
-                    .as_ref()
-                    .is_some_and(|p| p.kind == PendingKind::Spread),
+            spreading: draining && group.is_pending(PendingKind::Spread),
             successor: tenure
                 .and_then(|t| t.successor.as_ref())
                 .map(|s| (s.session, &s.node)),
@@ -103,7 +98,50 @@ fn room(node: &Node) -> (bool, bool) {
     (node.has_tenure_room(), node.has_preparing_room())
 }
 
-impl State {
+impl GroupStore {
+    fn seat(&mut self, session: SessionId, change: impl FnOnce(&mut Seat)) {
+        let seats = &mut self.derived.seats;
+        let is_used = |seat: &Seat| {
+            !(seat.held.is_empty() && seat.aside.is_empty() && seat.contending.is_empty())
+        };
+        if let Some(seat) = seats.get_mut(&session) {
+            change(seat);
+            if !is_used(seat) {
+                seats.remove(&session);
+            }
+            return;
+        }
+        let mut seat = Seat::default();
+        change(&mut seat);
+        if is_used(&seat) {
+            seats.insert(session, seat);
+        }
+    }
+
+    /// Records that a session contends for a group, or no longer does.
+    pub(super) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
+        self.seat(session, |seat| {
+            if stands {
+                seat.contending.insert(id);
+            } else {
+                seat.contending.remove(id);
+            }
+        });
+    }
+}
+
+impl<'a> GroupReader<'a> {
+    /// The holder's and the successor's node, if they are at a limit, with their [`room`].
+    fn full_nodes<'f>(&self, of: &Footprint<'f>) -> [Option<(&'f NodeName, (bool, bool))>; 2] {
+        [of.held, of.successor].map(|part| {
+            let (_, name) = part?;
+            let before = self.sessions.node(name).map(room)?;
+            (before != (true, true)).then_some((name, before))
+        })
+    }
+}
+
+impl GroupWriter<'_> {
     /// Edits a group and updates indexes and counters.
     pub(super) fn edit<R>(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody) -> R) -> R {
         let mut result = None;
@@ -128,12 +166,12 @@ impl State {
         let group = Arc::clone(group);
         let (before, after) = (Footprint::of(&old), Footprint::of(&group));
         if before != after {
-            let full = self.full_nodes(&before);
+            let full = self.reader().full_nodes(&before);
             self.count(id, &before, Sign::Minus);
             self.count(id, &after, Sign::Plus);
             // A full node has room again: look again at the groups that wait for it.
             if full.into_iter().flatten().any(|(name, before)| {
-                self.node(name).is_some_and(|node| {
+                self.sessions.node(name).is_some_and(|node| {
                     let after = room(node);
                     after.0 && !before.0 || after.1 && !before.1
                 })
@@ -167,49 +205,10 @@ impl State {
         self.groups.derived.names.remove(&group.key.name);
     }
 
-    /// The nodes that carry this group and are full in some way.
-    fn full_nodes<'a>(&self, of: &Footprint<'a>) -> [Option<(&'a NodeName, (bool, bool))>; 2] {
-        [of.held, of.successor].map(|part| {
-            let (_, name) = part?;
-            let before = self.node(name).map(room)?;
-            (before != (true, true)).then_some((name, before))
-        })
-    }
-
-    fn seat(&mut self, session: SessionId, change: impl FnOnce(&mut Seat)) {
-        let seats = &mut self.groups.derived.seats;
-        let is_used = |seat: &Seat| {
-            !(seat.held.is_empty() && seat.aside.is_empty() && seat.contending.is_empty())
-        };
-        if let Some(seat) = seats.get_mut(&session) {
-            change(seat);
-            if !is_used(seat) {
-                seats.remove(&session);
-            }
-            return;
-        }
-        let mut seat = Seat::default();
-        change(&mut seat);
-        if is_used(&seat) {
-            seats.insert(session, seat);
-        }
-    }
-
-    /// Records that a session contends for a group, or no longer does.
-    pub(super) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
-        self.seat(session, |seat| {
-            if stands {
-                seat.contending.insert(id);
-            } else {
-                seat.contending.remove(id);
-            }
-        });
-    }
-
     fn count(&mut self, id: GroupId, footprint: &Footprint<'_>, sign: Sign) {
         let plus = sign == Sign::Plus;
         if let Some((session, node)) = &footprint.held {
-            self.edit_load(node, |load| {
+            self.sessions.edit_load(node, |load| {
                 bump(sign, &mut load.tenures);
                 bump_by(sign, &mut load.weight, footprint.weight);
                 if footprint.preparing {
@@ -219,7 +218,7 @@ impl State {
                     bump_by(sign, &mut load.outgoing_weight, footprint.weight);
                 }
             });
-            self.seat(*session, |seat| {
+            self.groups.seat(*session, |seat| {
                 if plus {
                     seat.held.insert(id);
                 } else {
@@ -228,7 +227,7 @@ impl State {
             });
         }
         if let Some((_, node)) = &footprint.successor {
-            self.edit_load(node, |load| {
+            self.sessions.edit_load(node, |load| {
                 bump(sign, &mut load.incoming);
                 bump_by(sign, &mut load.incoming_weight, footprint.weight);
                 if footprint.successor_prepares {
@@ -238,7 +237,7 @@ impl State {
         }
         let successor = footprint.successor.iter().map(|(session, _)| session);
         for session in successor.chain(footprint.asked.into_iter().flat_map(|asked| asked.keys())) {
-            self.seat(*session, |seat| {
+            self.groups.seat(*session, |seat| {
                 if plus {
                     seat.aside.insert(id);
                 } else {
@@ -290,7 +289,7 @@ impl State {
             self.count(id, &Footprint::of(group), Sign::Plus);
         }
         for (session, groups) in contending {
-            self.seat(session, |seat| seat.contending = groups);
+            self.groups.seat(session, |seat| seat.contending = groups);
         }
     }
 }

@@ -344,6 +344,18 @@ impl GroupBody {
         self.tenure.as_ref().and_then(|t| t.holder)
     }
 
+    /// The node of the [`holder`](Self::holder).
+    pub(crate) fn holder_node(&self) -> Option<&NodeName> {
+        self.tenure.as_ref()?.node.as_ref()
+    }
+
+    /// Whether a change of leader is pending for this reason.
+    pub(super) fn is_pending(&self, kind: PendingKind) -> bool {
+        self.pending
+            .as_ref()
+            .is_some_and(|pending| pending.kind == kind)
+    }
+
     /// The successor of the draining holder.
     #[must_use]
     pub fn successor(&self) -> Option<&Successor> {
@@ -379,7 +391,7 @@ impl GroupBody {
     /// Whether anybody has ever led it.
     pub(crate) fn was_led(&self) -> bool {
         let tenure = self.tenure.as_ref();
-        self.predecessor.is_some() || tenure.is_some_and(|it| it.activated_at.is_some())
+        self.predecessor.is_some() || tenure.is_some_and(|tenure| tenure.activated_at.is_some())
     }
 
     /// Whether its holder has withdrawn, and so stops even without a successor.
@@ -393,7 +405,7 @@ impl GroupBody {
     /// Whether a transfer, drain or withdrawal is pending, as opposed to a move for balance.
     pub(crate) fn has_requested_handover(&self) -> bool {
         let pending = self.pending.as_ref();
-        pending.is_some_and(|it| it.kind != PendingKind::Spread)
+        pending.is_some_and(|pending| pending.kind != PendingKind::Spread)
     }
 
     /// Whether a contender has a higher priority than the holder, eligible or not.

@@ -1,15 +1,15 @@
-//! Handovers: choosing the successor, draining, calling off, and electing it on the release.
+//! Handovers: draining, calling off, and electing the successor on the release. `succession`
+//! chooses that successor.
 
-use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeAdmission, NodeName, Phase, SessionId};
+use quorate_types::{Cause, DirectiveKind, GroupSpec, NodeAdmission, NodeName, Phase};
 
 use crate::context::Context;
-use crate::groups::GroupId;
-use crate::groups::elect::{Bid, best};
+use crate::groups::elect::Bid;
+use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
 use crate::groups::rare::RareMap;
+use crate::groups::{GroupId, GroupReader, GroupWriter};
 use crate::level::Rule;
-use crate::operations::condition::Condition;
-use crate::state::State;
 
 /// Which pending changes of leader survive a handover that was called off.
 #[derive(Clone, Copy, PartialEq)]
@@ -32,20 +32,49 @@ fn retry_pause_ms(spec: &GroupSpec) -> u64 {
     spec.handover_deadline_ms.max(RETRY_MS_MIN)
 }
 
-impl State {
+impl GroupReader<'_> {
+    /// Whether a handover waits for a healthy successor.
+    #[must_use]
+    pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
+        let contest = self.contest(group);
+        contest.choose_successor().is_none() && !contest.followers().is_empty()
+    }
+
+    /// Whether only a poll can tell that the successor lacks nothing. Its `Ready` may be older than
+    /// the last writes of a holder that named no position.
+    fn needs_poll_after_release(&self, group: &Group) -> bool {
+        self.shards.has_replica_set(group.id)
+            || self.now.has(Rule::CountedPolls)
+                && group.is_freshest()
+                && !group.has_complete_release()
+    }
+
+    /// The best contender whose priority is above the holder's, if a handover to it can succeed.
+    pub(crate) fn outranking(&self, group: &Group) -> Option<Bid> {
+        if !group.is_outranked() || self.poll_would_wait(group) {
+            return None;
+        }
+        self.contest(group).outranking()
+    }
+}
+
+impl GroupWriter<'_> {
     /// Settles an active group: starts its pending handover, or records who outranks the holder.
     pub(super) fn settle_active(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let now = self.cluster_time;
-        let group = self.by_id(id);
+        let now = self.now.time;
+        let group = self.groups.by_id(id);
         let Some(pending) = &group.pending else {
             return self.settle_outranked(id);
         };
         // Reopening a node calls off only the handovers of groups that it holds at that moment.
         // If a poll has elected it since, that handover is still pending.
-        let from = pending.from.as_ref().and_then(|it| self.node(it));
-        if self.has(Rule::ReopeningEndsDrain)
+        let from = pending
+            .from
+            .as_ref()
+            .and_then(|node| self.sessions.node(node));
+        if self.now.has(Rule::ReopeningEndsDrain)
             && pending.kind == PendingKind::NodeDrain
-            && from.is_some_and(|it| it.admission == NodeAdmission::Open)
+            && from.is_some_and(|node| node.admission == NodeAdmission::Open)
         {
             return self.call_off(cx, id);
         }
@@ -53,107 +82,32 @@ impl State {
             let wake = Some(pending.not_before);
             return self.set_wake(id, wake);
         }
-        if !group.holder_withdraws() && self.poll_would_wait(group) {
+        if !group.holder_withdraws() && self.reader().poll_would_wait(group) {
             // Check on a timer: health, steps, contenders and time can each end this wait.
             return self.set_wake(id, Some(now.plus_ms(RETRY_MS_MIN)));
         }
         let kind = pending.kind;
-        match self.choose_successor(group) {
+        let contest = self.reader().contest(group);
+        match contest.choose_successor() {
             Some(bid) => self.start_drain(cx, id, Some(&bid), kind),
             // A holder that withdrew stops even without a successor; others keep leading.
             None if group.holder_withdraws() => self.start_drain(cx, id, None, kind),
             None => {
-                let again = (self.has_eligible_follower(group)).then(|| now.plus_ms(RETRY_MS_MIN));
-                let wake = self.cooldown_end(group).into_iter().chain(again).min();
+                let again = (!contest.followers().is_empty()).then(|| now.plus_ms(RETRY_MS_MIN));
+                let wake = contest.cooldown_end().into_iter().chain(again).min();
                 self.set_wake(id, wake);
             }
         }
     }
 
-    /// Whether a group may pass from one node to another by a handover. Nothing forces that, so the
-    /// successor must be well.
-    fn may_succeed(&self, group: &Group, from: &NodeName, successor: &Bid) -> bool {
-        let node = &successor.node;
-        if !self.knows_agent(node) || self.can_stand_in(node) {
-            return true;
-        }
-        let is_for_step = self.is_drained_by_step(from) || self.is_barred(from, &group.key.name);
-        !is_for_step && self.condition_of(node) == Condition::Well
-    }
-
-    /// The best contender to which the holder may hand over.
-    fn choose_successor(&self, group: &Group) -> Option<Bid> {
-        let mut bids = self.bids(group, group.is_prepared_for(), group.holder());
-        let from = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        if let Some(from) = from.filter(|_| !group.holder_withdraws()) {
-            // Once chosen, an unready successor is no reason to pass over the other contenders.
-            bids.retain(|bid| {
-                bid.condition != Condition::Unready && self.may_succeed(group, from, bid)
-            });
-        }
-        best(bids, &group.key.name).map(|(bid, _)| bid)
-    }
-
-    /// The holder that has released, if it could not have handed over to this successor.
-    pub(super) fn returning_holder(&self, group: &Group, successor: &Bid) -> Option<Bid> {
-        let from = group.holder_last.as_ref()?;
-        (!self.may_succeed(group, from, successor)).then(|| self.bid_to_return(group))?
-    }
-
-    /// Whether an election would find a node in better condition than a successor.
-    fn has_healthier_than(&self, group: &Group, successor: &Bid) -> bool {
-        let elect = || {
-            self.or_last_resort(
-                group,
-                self.choose(group, group.spec.readiness, None),
-                |_| true,
-            )
-        };
-        successor.condition < Condition::Well
-            && elect().is_some_and(|(bid, _)| bid.condition > successor.condition)
-    }
-
-    /// Whether a handover waits for a healthy successor.
-    #[must_use]
-    pub fn awaits_healthy_successor(&self, group: &Group) -> bool {
-        self.choose_successor(group).is_none() && self.has_eligible_follower(group)
-    }
-
-    fn has_eligible_follower(&self, group: &Group) -> bool {
-        !(self.bids(group, group.is_prepared_for(), group.holder())).is_empty()
-    }
-
-    /// The best contender whose priority is above the holder's, if it can take over.
-    pub(crate) fn outranking(&self, group: &Group) -> Option<Bid> {
-        let holder = group.holder()?;
-        let priority = group.contenders.get(&holder).map(|c| c.priority)?;
-        if !group.contenders.values().any(|c| c.priority > priority) || self.poll_would_wait(group)
-        {
-            return None;
-        }
-        let mut bids = self.bids(group, group.is_prepared_for(), Some(holder));
-        let is_well = |node: &_| self.condition_of(node) == Condition::Well;
-        bids.retain(|bid| {
-            bid.priority > priority && is_well(&bid.node) && bid.condition != Condition::Unready
-        });
-        best(bids, &group.key.name).map(|(bid, _)| bid)
-    }
-
     fn settle_outranked(&mut self, id: GroupId) {
-        let group = self.by_id(id);
-        let Some(priority) = group
-            .holder()
-            .and_then(|h| group.contenders.get(&h))
-            .map(|c| c.priority)
-        else {
-            return;
-        };
-        if !group.contenders.values().any(|c| c.priority > priority) {
+        let group = self.groups.by_id(id);
+        if !group.is_outranked() {
             return self.set_wake(id, None);
         }
-        let now = self.cluster_time;
-        if self.outranking(group).is_none() {
-            let wake = self.cooldown_end(group);
+        let now = self.now.time;
+        if self.reader().outranking(group).is_none() {
+            let wake = self.reader().contest(group).cooldown_end();
             self.set_wake(id, wake);
         } else if group.calm_until > now {
             let wake = Some(group.calm_until);
@@ -173,8 +127,8 @@ impl State {
         successor: Option<&Bid>,
         kind: PendingKind,
     ) {
-        let now = self.cluster_time;
-        let (tenure, key) = self.tenure_of(id);
+        let now = self.now.time;
+        let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("an active tenure has a holder");
         let from = tenure.node.clone();
         let chosen = successor.map(|bid| Successor {
@@ -182,7 +136,7 @@ impl State {
             node: bid.node.clone(),
             ready: None,
         });
-        let deadline_ms = self.handover_deadline_ms(&self.by_id(id).spec);
+        let deadline_ms = self.roles.handover_deadline_ms(&self.groups.by_id(id).spec);
         self.transition(cx, id, Phase::Draining, kind.cause(), |group| {
             group.pending.get_or_insert(Box::new(Pending {
                 kind,
@@ -207,19 +161,14 @@ impl State {
 
     /// Settles a draining group: replaces a successor that can no longer follow.
     pub(super) fn settle_draining(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
-        let (tenure, key) = self.tenure_of(id);
+        let group = self.groups.by_id(id);
+        let (tenure, key) = self.groups.tenure_of(id);
         let before = tenure.successor.as_ref().map(|s| s.session);
-        let can = |session: SessionId| {
-            group
-                .contenders
-                .get(&session)
-                .is_some_and(|contender| self.admit(group, session, contender).is_ok())
-        };
-        if before.is_some_and(can) {
+        let successor = before.and_then(|session| self.reader().contender(group, session));
+        if successor.is_some_and(|facts| facts.may(Purpose::Stand)) {
             return;
         }
-        match self.choose_successor(group) {
+        match self.reader().contest(group).choose_successor() {
             Some(bid) => {
                 self.replace_successor(
                     cx,
@@ -244,7 +193,7 @@ impl State {
         id: GroupId,
         next: Option<Successor>,
     ) {
-        let (_, key) = self.tenure_of(id);
+        let (_, key) = self.groups.tenure_of(id);
         let before = self.edit(id, |group| {
             let tenure = group.tenure_mut().expect("a draining group has a tenure");
             std::mem::replace(&mut tenure.successor, next.map(Box::new))
@@ -262,21 +211,20 @@ impl State {
         cause: Cause,
         retry: Retry,
     ) {
-        let now = self.cluster_time;
-        let (tenure, key) = self.tenure_of(id);
+        let now = self.now.time;
+        let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("a draining tenure has a holder");
         let successor = tenure.successor.as_ref().map(|s| s.session);
-        let was_spread = self
-            .by_id(id)
-            .pending
-            .as_ref()
-            .is_some_and(|p| p.kind == PendingKind::Spread);
+        let was_spread = self.groups.by_id(id).is_pending(PendingKind::Spread);
         // It would be ordered again at once.
-        let merges = self.merges(id);
+        let merges = self.shards.merges(id);
         // On a draining node the transfer also serves as the drain's handover, so it is kept.
-        let node = tenure.node.as_ref().and_then(|it| self.node(it));
-        let is_drained = self.has(Rule::DrainKeepsTransfer)
-            && node.is_some_and(|it| it.admission == NodeAdmission::Draining);
+        let node = tenure
+            .node
+            .as_ref()
+            .and_then(|node| self.sessions.node(node));
+        let is_drained = self.now.has(Rule::DrainKeepsTransfer)
+            && node.is_some_and(|node| node.admission == NodeAdmission::Draining);
         self.transition(cx, id, Phase::Active, cause, |group| {
             let pause = retry_pause_ms(&group.spec);
             // No voluntary handover right after a failed attempt, or leadership would oscillate.
@@ -315,10 +263,13 @@ impl State {
     /// Lets a poll's winner lead for a while before it is asked to hand over again. The others lack
     /// its data, and can only catch up meanwhile.
     pub(super) fn pause_handover_from(&mut self, id: GroupId, winner: &NodeName) {
-        let group = self.by_id(id);
-        let until = self.cluster_time.plus_ms(retry_pause_ms(&group.spec));
-        let from = group.pending.as_ref().and_then(|it| it.from.as_ref());
-        if self.has(Rule::PollWinnerKeepsLead) && from == Some(winner) {
+        let group = self.groups.by_id(id);
+        let until = self.now.time.plus_ms(retry_pause_ms(&group.spec));
+        let from = group
+            .pending
+            .as_ref()
+            .and_then(|pending| pending.from.as_ref());
+        if self.now.has(Rule::PollWinnerKeepsLead) && from == Some(winner) {
             self.edit(id, |group| {
                 group
                     .pending
@@ -332,24 +283,18 @@ impl State {
     /// Delays voluntary handovers if one has ended with its own holder, since the successor lacked
     /// data. Each attempt costs a tenure, so the next waits twice as long as the last one lasted.
     pub(super) fn back_off_if_returned(&mut self, id: GroupId, winner: &NodeName) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         // The planner hands a replica set only to members that are in sync.
-        if group.holder_last.as_ref() != Some(winner) || self.has_replica_set(id) {
+        if group.holder_last.as_ref() != Some(winner) || self.shards.has_replica_set(id) {
             return;
         }
         let lengths = group.history.iter();
-        let mut lengths = lengths.filter_map(|it| Some(it.ended_at.ms_since(it.activated_at?)));
+        let mut lengths =
+            lengths.filter_map(|past| Some(past.ended_at.ms_since(past.activated_at?)));
         let doubled = lengths.next_back().unwrap_or(0).saturating_mul(2);
         let pause = doubled.max(retry_pause_ms(&group.spec));
-        let until = self.cluster_time.plus_ms(pause.min(BACKOFF_MS_MAX));
+        let until = self.now.time.plus_ms(pause.min(BACKOFF_MS_MAX));
         self.edit(id, |group| group.calm_until = group.calm_until.max(until));
-    }
-
-    /// Whether only a poll can tell that the successor lacks nothing. Its `Ready` may be older than
-    /// the last writes of a holder that named no position.
-    fn needs_poll_after_release(&self, group: &Group) -> bool {
-        self.has_replica_set(group.id)
-            || self.has(Rule::CountedPolls) && group.is_freshest() && !group.has_complete_release()
     }
 
     /// Elects the successor after the release. False if it cannot lead, or must be polled.
@@ -359,12 +304,12 @@ impl State {
         id: GroupId,
         heir: &Successor,
     ) -> bool {
-        let group = self.by_id(id);
-        let Some(contender) = group.contenders.get(&heir.session) else {
+        let group = self.groups.by_id(id);
+        if !group.contenders.contains_key(&heir.session) {
             return false;
-        };
-        if self.needs_poll_after_release(group) {
-            self.poll_memory_mut(id).heir = Some(heir.node.clone());
+        }
+        if self.reader().needs_poll_after_release(group) {
+            self.groups.poll_memory_mut(id).heir = Some(heir.node.clone());
             return false;
         }
         let is_ready = heir
@@ -375,17 +320,19 @@ impl State {
         }
         // A shard's successor that has named a position must reach the released one, whatever the
         // policy.
-        let has_position =
-            self.has(Rule::ShardSuccessorCatchesUp) && self.is_shard(id) && heir.ready.is_some();
+        let has_position = self.now.has(Rule::ShardSuccessorCatchesUp)
+            && self.shards.is_shard(id)
+            && heir.ready.is_some();
         let prepares = !is_ready && (group.is_prepared_for() || has_position);
-        let Ok(bid) = self.bid(group, heir.session, contender, prepares) else {
+        let contest = self.reader().contest(group);
+        let Some(bid) = contest.bid(heir.session, Purpose::Lead { prepares }) else {
             return false;
         };
-        let (bid, criterion, prepares) = match self.returning_holder(group, &bid) {
+        let (bid, criterion, prepares) = match contest.returning_holder(&bid) {
             // A successor that must reach a position proves that it has the data.
-            None if !has_position && self.has_healthier_than(group, &bid) => return false,
+            None if !has_position && contest.has_healthier_than(&bid) => return false,
             None => (bid, Criterion::Succession, prepares),
-            Some(_) if self.is_polled(group) => return false,
+            Some(_) if contest.is_polled() => return false,
             Some(back) => (back, Criterion::Only, group.spec.readiness),
         };
         let to = if prepares {

@@ -20,13 +20,12 @@ use std::sync::Arc;
 use quorate_types::{GroupName, ProposedConfiguration, Revision};
 
 use crate::context::Context;
+use crate::groups::GroupStore;
 use crate::groups::alike::hash_of;
 use crate::groups::group::{Group, GroupBody, Tenure};
+use crate::kv::group_key::{GROUP_KEYS_PREFIX, push_text};
 use crate::kv::{KvStore, Value};
-use crate::state::State;
 
-/// Prefix of the groups' keys.
-pub const GROUP_KEYS_PREFIX: &str = "/quorate/groups/";
 /// What a change of such a key takes beside the holder's configuration.
 const CHANGE_BYTES: u64 = 128;
 
@@ -46,70 +45,11 @@ fn written_bytes(configuration: &ProposedConfiguration) -> usize {
     texts(configuration).map(written).sum()
 }
 
-fn push_text(json: &mut String, text: &str) {
-    json.push('"');
-    // Names hardly ever need it.
-    if !text.bytes().any(|b| matches!(b, b'"' | b'\\' | ..b' ')) {
-        json.push_str(text);
-        json.push('"');
-        return;
-    }
-    for c in text.chars() {
-        match c {
-            '"' | '\\' => json.extend(['\\', c]),
-            c if c < ' ' => {
-                write!(json, "\\u{:04x}", u32::from(c)).expect("writing to a string cannot fail");
-            }
-            c => json.push(c),
-        }
-    }
-    json.push('"');
-}
-
 fn push_number(json: &mut String, field: &str, number: u64) {
     json.push_str(",\"");
     json.push_str(field);
     json.push_str("\":");
     write!(json, "{number}").expect("writing to a string cannot fail");
-}
-
-/// What the value of a group's key begins with. The group's name follows.
-const BEGINNING: &str = "{\"group\":";
-
-/// The name of the group with this key.
-fn name_of(key: &[u8]) -> Option<&str> {
-    let name = key.strip_prefix(GROUP_KEYS_PREFIX.as_bytes())?;
-    std::str::from_utf8(name).ok()
-}
-
-/// The value of a group's key, which continues with `rest` after the group's name.
-pub(crate) fn value(key: &[u8], rest: &str) -> String {
-    let name = name_of(key).expect("only groups' keys have such values");
-    let mut json = String::with_capacity(BEGINNING.len() + name.len() + 2 + rest.len());
-    json.push_str(BEGINNING);
-    push_text(&mut json, name);
-    json.push_str(rest);
-    json
-}
-
-/// The length of [`value`].
-pub(crate) fn value_len(key: &[u8], rest: &str) -> usize {
-    let name = key.len() - GROUP_KEYS_PREFIX.len();
-    let escaped = key.iter().filter(|b| matches!(b, b'"' | b'\\')).count();
-    BEGINNING.len() + name + 2 + escaped + rest.len()
-}
-
-/// What follows the group's name in the value of its key. `None` if this is no such value.
-pub(crate) fn rest_of<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a str> {
-    let mut rest = value.strip_prefix(BEGINNING.as_bytes())?;
-    rest = rest.strip_prefix(b"\"")?;
-    for byte in name_of(key)?.bytes() {
-        if matches!(byte, b'"' | b'\\') {
-            rest = rest.strip_prefix(b"\\")?;
-        }
-        rest = rest.strip_prefix(&[byte])?;
-    }
-    std::str::from_utf8(rest.strip_prefix(b"\"")?).ok()
 }
 
 /// What follows the group's name.
@@ -200,14 +140,14 @@ fn write(kv: &mut KvStore, groups: &[&Group], gone: &[GroupName]) {
     });
 }
 
-impl State {
+impl GroupStore {
     /// About the most bytes that one change of each group's key adds. It visits all contenders.
     #[must_use]
     pub fn group_keys_bytes_max(&self) -> u64 {
         // Most nodes stand in all their groups with one configuration.
         let mut measured = BTreeMap::new();
         let mut sum = 0;
-        for group in self.groups.by_id.iter() {
+        for group in self.by_id.iter() {
             let sizes = group.contenders.iter().map(|(session, contender)| {
                 let own = &contender.configuration;
                 let last = (measured.entry(*session)).or_insert_with(|| (own, written_bytes(own)));
@@ -222,7 +162,7 @@ impl State {
     }
 
     /// Writes the keys of all groups that changed, at one key-value revision.
-    pub(super) fn write_group_keys(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn write_group_keys(&self, cx: &mut Context<'_>, kv: &mut KvStore) {
         if cx.moved.is_empty() && cx.gone.is_empty() {
             return;
         }
@@ -232,23 +172,23 @@ impl State {
         cx.moved.dedup();
         let mut groups = Vec::with_capacity(cx.moved.len());
         let moved = cx.moved.drain(..);
-        groups.extend(moved.filter_map(|id| self.groups.by_id.get(id).map(Arc::as_ref)));
-        write(&mut self.kv, &groups, &cx.gone);
+        groups.extend(moved.filter_map(|id| self.by_id.get(id).map(Arc::as_ref)));
+        write(kv, &groups, &cx.gone);
         cx.gone.clear();
     }
 
     /// Writes all groups' keys again, after a restore.
-    pub(crate) fn write_all_group_keys(&mut self) {
-        let groups: Vec<&Group> = self.groups.by_id.iter().map(Arc::as_ref).collect();
-        write(&mut self.kv, &groups, &[]);
+    pub(crate) fn write_all_group_keys(&self, kv: &mut KvStore) {
+        let groups: Vec<&Group> = self.by_id.iter().map(Arc::as_ref).collect();
+        write(kv, &groups, &[]);
     }
 
     /// Whether the keys below [`GROUP_KEYS_PREFIX`] match the groups exactly.
-    pub(crate) fn check_group_keys(&self) -> Result<(), String> {
-        let mut keys = self.kv.starting_with(GROUP_KEYS_PREFIX.as_bytes());
-        let mut descriptions = Descriptions::new(self.group_count());
+    pub(crate) fn check_group_keys(&self, kv: &KvStore) -> Result<(), String> {
+        let mut keys = kv.starting_with(GROUP_KEYS_PREFIX.as_bytes());
+        let mut descriptions = Descriptions::new(self.count());
         // Both are in the order of the names.
-        for group in self.groups() {
+        for group in self.iter() {
             let name = group.key.name.as_str();
             let kv = keys.next();
             let is_right = kv.is_some_and(|kv| {

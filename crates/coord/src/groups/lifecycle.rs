@@ -1,7 +1,7 @@
 //! The lifecycle of a tenure: the one function that changes a phase, the grant, the end, and
 //! settling a group.
 //!
-//! Every change of phase goes through [`State::transition`], which asserts that the contract's
+//! Every change of phase goes through [`GroupWriter::transition`], which asserts that the contract's
 //! table lists it (protocol, section 4). Groups that may need an election are settled once, after
 //! the command has ended everything that it ends, so that no group is granted twice at one
 //! revision.
@@ -16,23 +16,53 @@ use quorate_types::{
 use crate::context::Context;
 use crate::event::{Event, SharedDirective};
 use crate::groups::depose::reports_to_keep;
-use crate::groups::elect::Bid;
+use crate::groups::elect::{Bid, best};
 use crate::groups::footprint::Changed;
 use crate::groups::group::{
-    COOLDOWNS_MAX, Cooldown, Criterion, GroupBody, HISTORY_MAX, PastTenure, Pending, PendingKind,
-    Tenure,
+    COOLDOWNS_MAX, Cooldown, Criterion, Group, GroupBody, HISTORY_MAX, PastTenure, Pending,
+    PendingKind, Tenure,
 };
 use crate::groups::rare::RareMap;
-use crate::groups::{GroupId, contract};
+use crate::groups::shard_facts::GroupNotice;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter, contract};
 use crate::level::Rule;
-use crate::state::State;
 
 /// How often the new half of a split checks whether it may elect a leader.
 const SPLIT_CHECK_MS: u64 = 500;
 /// How often a vacant group checks whether a contender that a step has drained may lead.
 const STEP_CHECK_MS: u64 = 1_000;
 
-impl State {
+impl GroupStore {
+    pub(super) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
+        let group = self.by_id(id);
+        let tenure = group
+            .tenure
+            .as_ref()
+            .expect("the caller knows that the group has a tenure");
+        (tenure, group.key.tenure(tenure.number))
+    }
+}
+
+impl GroupReader<'_> {
+    /// Whether a new half of a split must not be elected yet, because another leader may still
+    /// serve its slots. Without a replica set, a node shows that it knows of the split by
+    /// contending.
+    #[must_use]
+    pub fn awaits_split(&self, group: &Group) -> bool {
+        let Some((parent, loading)) = self.shards.split_of(group.id) else {
+            return false;
+        };
+        let parent = self.groups.get(parent);
+        let is_unaware =
+            |node| parent.is_some_and(|parent| self.contender_on(parent, node).is_some());
+        self.shards.has_replica_set(group.id)
+            || self.now.has(Rule::SplitAwaitsNodes)
+                && !group.was_led()
+                && loading.into_iter().any(is_unaware)
+    }
+}
+
+impl GroupWriter<'_> {
     /// Changes a group's phase. `change` updates the fields that depend on it.
     ///
     /// # Panics
@@ -72,8 +102,8 @@ impl State {
             cause,
             tenure: tenure.expect("a transition is about a tenure"),
         });
-        if old.phase.is_believed() != to.is_believed() {
-            self.on_leader_changed(cx, id);
+        if old.phase.is_believed() != to.is_believed() && self.shards.has_replica_set(id) {
+            cx.notices.push((id, GroupNotice::LeaderChanged));
         }
         changed
     }
@@ -86,7 +116,7 @@ impl State {
         tenure: &TenureId,
         kind: DirectiveKind,
     ) {
-        let Some((session, seq)) = self.next_directive(session) else {
+        let Some((session, seq)) = self.sessions.next_directive(session) else {
             return;
         };
         let directive = SharedDirective {
@@ -95,15 +125,6 @@ impl State {
             kind: cx.share(kind),
         };
         cx.emit(Event::Directive { session, directive });
-    }
-
-    pub(super) fn tenure_of(&self, id: GroupId) -> (&Tenure, TenureId) {
-        let group = self.by_id(id);
-        let tenure = group
-            .tenure
-            .as_ref()
-            .expect("the caller knows that the group has a tenure");
-        (tenure, group.key.tenure(tenure.number))
     }
 
     /// Begins a new tenure of a vacant group. If the policy polls, it has no holder yet.
@@ -115,8 +136,8 @@ impl State {
         winner: Option<(&Bid, Criterion)>,
         asked: RareMap<SessionId, Option<Position>>,
     ) {
-        let token = FencingToken(self.revision_next().0);
-        let now = self.cluster_time;
+        let token = FencingToken(self.now.revision_next().0);
+        let now = self.now.time;
 
         self.transition(cx, id, to, Cause::Elected, |group| {
             assert!(
@@ -153,13 +174,13 @@ impl State {
 
     /// Makes the elected contender the leader.
     pub(super) fn enter_active(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
-        let now = self.cluster_time;
+        let now = self.now.time;
         self.transition(cx, id, Phase::Active, cause, |group| activate(group, now));
         self.direct_activate(cx, id);
     }
 
     pub(super) fn direct_activate(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let tenure = group.tenure.as_ref().expect("an active group has a tenure");
         let holder = tenure.holder.expect("an active tenure has a holder");
         let key = group.key.tenure(tenure.number);
@@ -176,9 +197,9 @@ impl State {
     }
 
     pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let now = self.cluster_time;
-        let predecessor = self.by_id(id).predecessor;
-        let (tenure, key) = self.tenure_of(id);
+        let now = self.now.time;
+        let predecessor = self.groups.by_id(id).predecessor;
+        let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("a preparing tenure has a holder");
         let deadline_ms = tenure
             .deadline
@@ -213,13 +234,13 @@ impl State {
 
         change: impl FnOnce(&mut GroupBody),
     ) {
-        let now = self.cluster_time;
+        let now = self.now.time;
         self.note_voters(id);
         self.note_release(id, cause);
-        let orders_lapse = self.has(Rule::FailedTransferLapses);
+        let orders_lapse = self.now.has(Rule::FailedTransferLapses);
         let closing_fails = cause == Cause::Closed
-            && self.has(Rule::UnreadyNodesWait)
-            && self.has_agents(self.by_id(id));
+            && self.now.has(Rule::UnreadyNodesWait)
+            && self.reader().has_agents(self.groups.by_id(id));
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
@@ -240,11 +261,7 @@ impl State {
                 group.holder_last.clone_from(&tenure.node);
                 // A voluntary handover was about this tenure only. If kept, it would end the same
                 // node's next tenure while that prepares.
-                if group
-                    .pending
-                    .as_ref()
-                    .is_some_and(|p| p.kind == PendingKind::Spread)
-                {
+                if group.is_pending(PendingKind::Spread) {
                     group.pending = None;
                 }
             }
@@ -255,7 +272,7 @@ impl State {
                     strike(group, node, now, true);
                 }
                 // An order overrides the cool-down, so its node would be elected for ever.
-                let is_named = |it: &Pending| it.to.as_ref() == Some(node);
+                let is_named = |pending: &Pending| pending.to.as_ref() == Some(node);
                 if orders_lapse
                     && tenure.activated_at.is_none()
                     && cause != Cause::Ordered
@@ -289,7 +306,7 @@ impl State {
             if !tenure
                 .node
                 .as_ref()
-                .is_some_and(|it| self.is_leaving(id, it))
+                .is_some_and(|node| self.shards.is_leaving(self.now, id, node))
             {
                 self.drop_contender(id, holder);
             }
@@ -308,7 +325,7 @@ impl State {
     /// Orders the holder to stop. The tenure ends once it has, or is waited out (protocol, section
     /// 3).
     pub(super) fn revoke_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
-        let (tenure, key) = self.tenure_of(id);
+        let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("a believed tenure has a holder");
         let successor = tenure.successor.as_ref().map(|s| s.session);
         self.transition(cx, id, Phase::Revoking, cause, |group| {
@@ -326,27 +343,25 @@ impl State {
         }
     }
 
-    pub(crate) fn settle_all(&mut self, cx: &mut Context<'_>) {
-        // Successors first: other groups must not take the places reserved for them.
+    /// Settles the groups whose handover has just ended. Call it before settling others, which must
+    /// not take the places reserved for the successors.
+    pub(crate) fn settle_heirs(&mut self, cx: &mut Context<'_>) {
         let mut heirs = std::mem::take(&mut cx.heirs);
         heirs.sort_unstable();
         heirs.dedup();
         heirs.retain(|id| {
-            let group = self.group_by(*id);
+            let group = self.groups.try_by_id(*id);
             cx.dirty.contains(*id) && group.is_some_and(|group| group.heir.is_some())
         });
         for id in heirs {
             cx.dirty.remove(id);
             self.settle(cx, id);
         }
-        while let Some(id) = cx.dirty.pop_first() {
-            self.settle(cx, id);
-        }
     }
 
     /// Elects, polls, hands over or waits, as the group requires. Grants at most once per revision.
     pub(crate) fn settle(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let Some(group) = self.group_by(id) else {
+        let Some(group) = self.groups.try_by_id(id) else {
             return;
         };
         match group.phase {
@@ -360,49 +375,52 @@ impl State {
     }
 
     fn settle_vacant(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let mut group = self.by_id(id);
+        let mut group = self.groups.by_id(id);
         let mut heir = None;
         if group.heir.is_some() {
             heir = self.edit(id, |group| group.heir.take());
-            group = self.by_id(id);
+            group = self.groups.by_id(id);
         }
-        if self.cluster_time < self.groups.granting_from {
+        if self.now.time < self.groups.granting_from {
             // A holder from the history that a restore lost may still lead (protocol, section 7).
             let wake = (!group.contenders.is_empty()).then_some(self.groups.granting_from);
             self.set_wake(id, wake);
             return;
         }
-        if group.token_last.0 >= self.revision_next().0 {
+        if group.token_last.0 >= self.now.revision_next().0 {
             // A tenure was granted and ended within this revision. The next one needs a higher
             // token, so it waits for the next entry.
-            let now = self.cluster_time;
+            let now = self.now.time;
             self.set_wake(id, Some(now));
             return;
         }
-        if self.awaits_split(group) {
+        if self.reader().awaits_split(group) {
             // Nothing else would look again when a node of the other half ends.
-            let again = self.cluster_time.plus_ms(SPLIT_CHECK_MS);
-            let wake = (!self.has_replica_set(id)).then_some(again);
+            let again = self.now.time.plus_ms(SPLIT_CHECK_MS);
+            let wake = (!self.shards.has_replica_set(id)).then_some(again);
             return self.set_wake(id, wake);
         }
         if let Some(heir) = heir {
             if self.grant_heir(cx, id, &heir) {
                 return;
             }
-            group = self.by_id(id);
+            group = self.groups.by_id(id);
         }
-        let elected = self.choose(group, group.spec.readiness, None);
-        match self.or_last_resort(group, elected, |_| true) {
-            None if self.has_reserve_replica(group) => self.start_poll(cx, id),
+        let contest = self.reader().contest(group);
+
+        match contest.elect() {
+            None if contest.has_reserve_replica(self.shards.electorate(group).as_ref()) => {
+                self.start_poll(cx, id);
+            }
             None => {
-                let is_in_step =
-                    (self.contending_nodes(group)).any(|it| self.is_drained_by_step(it));
-                let again = (self.has(Rule::LastResort) && is_in_step)
-                    .then(|| self.cluster_time.plus_ms(STEP_CHECK_MS));
-                let wake = self.cooldown_end(group).into_iter().chain(again).min();
+                let mut contenders = contest.contenders.iter();
+                let is_in_step = contenders.any(|facts| facts.health.steps().is_drained);
+                let again = (self.now.has(Rule::LastResort) && is_in_step)
+                    .then(|| self.now.time.plus_ms(STEP_CHECK_MS));
+                let wake = contest.cooldown_end().into_iter().chain(again).min();
                 self.set_wake(id, wake);
             }
-            Some(_) if self.is_polled(group) => self.start_poll(cx, id),
+            Some(_) if contest.is_polled() => self.start_poll(cx, id),
             Some((bid, criterion)) => {
                 let to = if group.spec.readiness {
                     Phase::Preparing
@@ -417,24 +435,24 @@ impl State {
     /// A preparing contender is not believed yet, so an order to leave it applies at once, if
     /// somebody else is eligible. In a group with agents it waits: only a handover checks health.
     fn settle_preparing(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
-        let is_left = group.pending.as_ref().is_some_and(|p| {
-            p.from.is_some() && p.from == group.tenure.as_ref().and_then(|t| t.node.clone())
-        });
+        let group = self.groups.by_id(id);
+        let is_left = group
+            .pending
+            .as_ref()
+            .is_some_and(|p| p.from.is_some() && p.from == group.holder_node().cloned());
         // A tenure granted in this very apply stays: no group is granted twice at one revision.
         if is_left
-            && group.token_last.0 < self.revision_next().0
-            && self
-                .choose(group, group.is_prepared_for(), group.holder())
+            && group.token_last.0 < self.now.revision_next().0
+            && best(self.reader().contest(group).followers(), &group.key.name)
                 .is_some_and(|(bid, _)| !bid.last)
-            && !(self.has(Rule::TransferAwaitsSuccessor) && self.has_agents(group))
+            && !(self.now.has(Rule::TransferAwaitsSuccessor) && self.reader().has_agents(group))
         {
             self.end_tenure(cx, id, Cause::Ordered, None);
         }
     }
 
     pub(super) fn set_wake(&mut self, id: GroupId, wake: Option<ClusterTime>) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         if group.unsettled || group.wake != wake {
             self.edit(id, |group| {
                 group.unsettled = false;
@@ -446,18 +464,18 @@ impl State {
     /// Removes a contender that no longer takes part in the tenure.
     pub(super) fn drop_contender(&mut self, id: GroupId, session: SessionId) {
         self.edit(id, |group| group.remove_contender(session));
-        self.note_contending(session, id, false);
+        self.groups.note_contending(session, id, false);
     }
 
     pub(super) fn remove_group(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let key = group.key.clone();
         let contenders: Vec<_> = group.contenders.keys().copied().collect();
         for session in contenders {
             self.drop_contender(id, session);
         }
         self.unfile_group(id);
-        self.forget_polls(id);
+        self.groups.forget_polls(id);
         cx.dirty.remove(id);
         cx.gone.push(key.name.clone());
         cx.emit(Event::GroupDeleted { group: key });

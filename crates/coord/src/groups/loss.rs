@@ -4,12 +4,14 @@
 use quorate_text::Message;
 use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
 
-use super::elect::{Bid, best};
-use super::group::{Criterion, Group};
-use super::tally::{Electorate, PollBlock, Tally};
 use crate::context::Context;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::groups::elect::{Bid, best};
+use crate::groups::eligibility::Purpose;
+use crate::groups::group::{Criterion, Group};
+use crate::groups::tally::{Answer, Electorate, PollBlock};
+use crate::groups::verdict::Poll;
+use crate::groups::{GroupReader, GroupWriter};
+use crate::reply::{Outcome, Rejection, moving};
 
 /// A group that stays without a leader unless missing data returns or its loss is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,12 +27,15 @@ pub struct BlockedGroup {
     pub awaited: Option<NodeName>,
 }
 
-impl State {
+impl<'a> GroupReader<'a> {
     /// The group with this name, or the shards of the set with this name.
-    fn groups_named(&self, name: &GroupName) -> Result<Vec<&Group>, Rejection> {
-        let shards = self.shards().filter(|(_, shard)| shard.set == *name);
-        let names = shards.map(|(name, _)| name).chain([name]);
-        let groups: Vec<_> = names.filter_map(|name| self.group(name)).collect();
+    fn groups_named(&self, name: &GroupName) -> Result<Vec<&'a Group>, Rejection> {
+        let shards = self
+            .shards
+            .shards_of(name)
+            .into_iter()
+            .map(|id| self.groups.by_id(id));
+        let groups: Vec<_> = shards.chain(self.groups.get(name)).collect();
         match groups.is_empty() {
             true => Err(Rejection::UnknownGroup {
                 group: name.clone(),
@@ -45,11 +50,13 @@ impl State {
     /// `UnknownGroup`: there is neither.
     pub fn blocked_groups(&self, name: &GroupName) -> Result<Vec<BlockedGroup>, Rejection> {
         let blocked = self.groups_named(name)?.into_iter().filter_map(|group| {
+            let block = self.lasting_block(group)?;
+            let poll = self.poll(group, true);
             Some(BlockedGroup {
                 group: group.key.name.clone(),
-                block: self.lasting_block(group)?,
-                survivor: self.survivor(group).map(|(bid, at)| (bid.node, at)),
-                awaited: self.awaited_copy(group, &self.tally(group, true)),
+                block,
+                survivor: self.survivor(&poll).map(|(bid, at)| (bid.node, at)),
+                awaited: self.awaited_copy(&poll),
             })
         });
         Ok(blocked.collect())
@@ -58,62 +65,70 @@ impl State {
     /// A block that the poll's deadline does not lift.
     fn lasting_block(&self, group: &Group) -> Option<PollBlock> {
         self.poll_block(group)?;
-        self.decide_poll(group, true).err()
+        self.poll(group, true).decide().err()
     }
 
     /// A live node that may have newer data than every electable contender. Electing one of those
     /// would erase that data, although nobody has given it up.
-    fn awaited_copy(&self, group: &Group, tally: &Tally) -> Option<NodeName> {
-        let members = match self.shard_electorate(group) {
-            Some(Electorate::Members { set, .. }) => &set.members[..],
+    fn awaited_copy(&self, poll: &Poll<'_>) -> Option<NodeName> {
+        let (group, tally) = (poll.contest.group, &poll.tally);
+        let members = match poll.electorate {
+            Electorate::Members { set, .. } => &set.members[..],
             _ => &[],
         };
         // A member that lacks a required label follows, but cannot contend.
         // A copy that a node has brought back does not contend until it is open.
-        let replicas = self
-            .shard(&group.key.name)
-            .into_iter()
-            .flat_map(|it| &it.replicas);
-        let copies = replicas.filter(|it| it.has_data()).map(|it| &it.node);
+        let copies = self.shards.nodes_with_data(group.id);
         let unheard = members
             .iter()
-            .map(|it| &it.node)
+            .map(|member| &member.node)
             .chain(copies)
             .find(|node| {
-                let session = self.node(node).and_then(|it| self.session(it.session?));
-                session.is_some_and(|it| self.may_take_part(it.key.id, &group.key.name))
-                    && tally.answers.iter().all(|it| it.node != **node)
+                let session = self.sessions.of_node(node);
+                session.is_some_and(|session| {
+                    self.nodes.may_take_part(session.key.id, &group.key.name)
+                }) && tally.answers.iter().all(|answer| answer.node != **node)
             });
-        let highest = tally.answers.iter().max_by_key(|it| {
-            let is_electable = self.bid_for_its_data(group, it.session).is_some();
-            (it.full.position, is_electable)
-        });
-        let unelectable = highest.filter(|it| self.bid_for_its_data(group, it.session).is_none());
+        let is_electable = |answer: &Answer| {
+            poll.contest
+                .bid(answer.session, Purpose::LeadWithOnlyCopy)
+                .is_some()
+        };
+        let answers = tally.answers.iter();
+        let highest = answers.max_by_key(|answer| (answer.full.position, is_electable(answer)));
+        let unelectable = highest.filter(|answer| !is_electable(answer));
         (tally
             .silent
             .first()
             .or(unheard)
-            .or(unelectable.map(|it| &it.node)))
+            .or(unelectable.map(|answer| &answer.node)))
         .cloned()
     }
 
     /// The contender with the highest answer, whether or not that counts as a vote. There is none
     /// before all have answered: the first answer of a round may be of an empty disk.
-    fn survivor(&self, group: &Group) -> Option<(Bid, DataPosition)> {
-        let tally =
-            Some(self.tally(group, true)).filter(|it| self.awaited_copy(group, it).is_none())?;
-        self.check_tokens(group, &tally).ok()?;
-        let bids = tally.answers.iter().filter_map(|answer| {
-            let bid = self.bid_for_its_data(group, answer.session)?;
+    fn survivor(&self, poll: &Poll<'_>) -> Option<(Bid, DataPosition)> {
+        if self.awaited_copy(poll).is_some() || poll.check_tokens().is_err() {
+            return None;
+        }
+        let bids = poll.tally.answers.iter().filter_map(|answer| {
+            let bid = poll
+                .contest
+                .bid(answer.session, Purpose::LeadWithOnlyCopy)?;
             Some((bid, answer.full.position))
         });
         let bids: Vec<_> = bids.collect();
         let highest = bids.iter().map(|(_, at)| *at).max()?;
         let fresh = bids.into_iter().filter(|(_, at)| *at == highest);
-        let (bid, _) = best(fresh.map(|(bid, _)| bid).collect(), &group.key.name)?;
+        let (bid, _) = best(
+            fresh.map(|(bid, _)| bid).collect(),
+            &poll.contest.group.key.name,
+        )?;
         Some((bid, highest))
     }
+}
 
+impl GroupWriter<'_> {
     /// Elects the survivor of each blocked group that has been in the same poll, and lost no
     /// contender or copy, since the revision `seen`. So an approval that comes late cannot accept a
     /// greater loss, or that of a group which the preview did not list.
@@ -123,23 +138,26 @@ impl State {
         name: &GroupName,
         seen: Revision,
     ) -> Outcome {
-        let groups = self.groups_named(name)?;
+        let groups = self.reader().groups_named(name)?;
         let phase = groups.first().map_or(Phase::Vacant, |group| group.phase);
         let is_meant = |group: &&Group| {
-            let memory = self.poll_memory(group.id);
+            let memory = self.groups.poll_memory(group.id);
             // No preview has printed a revision that is yet to come.
-            seen <= self.revision
-                && memory.is_none_or(|it| it.changed <= seen)
-                && self.lasting_block(group).is_some()
+            seen <= self.now.revision
+                && memory.is_none_or(|memory| memory.changed <= seen)
+                && self.reader().lasting_block(group).is_some()
         };
         let meant: Vec<_> = groups
             .into_iter()
             .filter(is_meant)
-            .map(|it| it.id)
+            .map(|group| group.id)
             .collect();
         let mut moves = 0;
         for id in meant {
-            if let Some((bid, _)) = self.survivor(self.by_id(id)) {
+            if let Some((bid, _)) = self
+                .reader()
+                .survivor(&self.reader().poll(self.groups.by_id(id), true))
+            {
                 self.edit(id, |group| group.required = None);
                 self.elect_polled(cx, id, &bid, Criterion::Position, true);
                 moves += 1;
@@ -152,7 +170,6 @@ impl State {
                 needed: Message::NoLossToAccept.into(),
             });
         }
-        let revision = Revision::ZERO;
-        Ok(Reply::Moving { revision, moves })
+        moving(moves)
     }
 }

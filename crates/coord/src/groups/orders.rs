@@ -1,71 +1,66 @@
 //! Operators' orders: transfers, admission of nodes, rebalancing.
 
 use quorate_text::Message;
-use quorate_types::{
-    BATCH_MAX, Cause, GroupName, NodeAdmission, NodeName, Phase, Revision, TransferMode,
-};
+use quorate_types::{BATCH_MAX, Cause, GroupName, NodeAdmission, NodeName, Phase, TransferMode};
 
 use crate::context::Context;
 use crate::event::Event;
-use crate::groups::GroupId;
-use crate::groups::elect::Exclusion;
+use crate::groups::commands::{check_labels, not_eligible};
+use crate::groups::eligibility::{Obstacle, Purpose};
 use crate::groups::group::{Criterion, Group, Pending, PendingKind};
+use crate::groups::{GroupId, GroupReader, GroupWriter};
 use crate::level::Rule;
-use crate::operations::condition::Condition;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::reply::{Outcome, Rejection, done, moving};
 
-impl State {
+impl GroupReader<'_> {
     /// Whether an order may name this node as the next leader.
     fn check_target(&self, group: &Group, name: &NodeName) -> Result<(), Rejection> {
         let node = self
+            .sessions
             .node(name)
             .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })?;
-        let refuse = |why: Message| Rejection::NotEligible {
-            group: group.key.name.clone(),
-            node: name.clone(),
-            why: why.into(),
+        let refuse = |why: Message| Err(not_eligible(group, name, why));
+        let Some(facts) = self.contender_on(group, name) else {
+            return refuse(Message::NotContending);
         };
-        let standing = node
-            .session
-            .and_then(|s| group.contenders.get(&s).map(|c| (s, c)));
-        let Some((session, contender)) = standing else {
-            return Err(refuse(Message::NotContending));
+        let purpose = if group.holder() == Some(facts.session) {
+            Purpose::Stand
+        } else if group
+            .successor()
+            .is_some_and(|successor| successor.session == facts.session)
+        {
+            Purpose::StandHealthy
+        } else {
+            Purpose::BecomeTarget {
+                prepares: group.is_prepared_for(),
+            }
         };
-        match self.admit(group, session, contender) {
-            Ok(_) => {}
-            Err(Exclusion::SessionRevoked) => return Err(refuse(Message::SessionRevoked)),
-            Err(Exclusion::Withdrawing) => return Err(refuse(Message::Withdrawn)),
-            Err(Exclusion::NotOpen { admission }) => {
-                return Err(refuse(Message::NodeNotOpen { admission }));
-            }
-            Err(Exclusion::Label { key, value }) => {
-                return Err(refuse(Message::LacksLabel { key, value }));
-            }
-            Err(Exclusion::NotAMember) => return Err(refuse(Message::NotAMember)),
-            Err(Exclusion::InStep) => return Err(refuse(Message::InStep)),
-            Err(Exclusion::LacksRole) => return Err(refuse(Message::LacksRole)),
-            // `admit` has no other reason.
-            Err(_) => return Err(refuse(Message::NotContending)),
-        }
-        if self.condition_of(name) != Condition::Well && group.holder() != Some(session) {
-            return Err(refuse(Message::NotWell));
-        }
-        let is_part = group.holder() == Some(session)
-            || group.successor().is_some_and(|s| s.session == session);
-        if !is_part && !node.has_tenure_room() {
-            return Err(refuse(Message::TenureLimit {
+        let Some(obstacle) = facts.obstacle(purpose) else {
+            return Ok(());
+        };
+        refuse(match obstacle {
+            Obstacle::SessionRevoked => Message::SessionRevoked,
+            Obstacle::LacksRole => Message::LacksRole,
+            Obstacle::Withdrawing => Message::Withdrawn,
+            Obstacle::NotOpen => Message::NodeNotOpen {
+                admission: node.admission,
+            },
+            Obstacle::LacksLabel => return check_labels(group, node, self.now),
+            Obstacle::InStep => Message::InStep,
+            Obstacle::OutsiderUnderHolder => Message::NotAMember,
+            Obstacle::TenuresMax => Message::TenureLimit {
                 limit: node.spec.max_tenures,
-            }));
-        }
-        if !is_part && group.is_prepared_for() && !node.has_preparing_room() {
-            return Err(refuse(Message::PreparingLimit {
+            },
+            Obstacle::PreparingMax => Message::PreparingLimit {
                 limit: node.spec.max_preparing,
-            }));
-        }
-        Ok(())
+            },
+            // These rows have no other obstacle than `Unwell`.
+            _ => Message::NotWell,
+        })
     }
+}
 
+impl GroupWriter<'_> {
     pub(crate) fn transfer(
         &mut self,
         cx: &mut Context<'_>,
@@ -73,19 +68,19 @@ impl State {
         to: Option<&NodeName>,
         mode: TransferMode,
     ) -> Outcome {
-        let id = self.find_group(name)?;
-        let group = self.by_id(id);
+        let id = self.groups.find(name)?;
+        let group = self.groups.by_id(id);
         if let Some(to) = to {
-            self.check_target(group, to)?;
+            self.reader().check_target(group, to)?;
         }
         let phase = group.phase;
-        let from = group.tenure.as_ref().and_then(|t| t.node.clone());
+        let from = group.holder_node().cloned();
         if to.is_some() && to == from.as_ref() && phase != Phase::Revoking {
             // It leads already. A pending handover away from it is called off.
             if group.pending.is_some() && !group.holder_withdraws() {
                 self.call_off(cx, id);
             }
-            return Self::done();
+            return done();
         }
         if phase == Phase::Vacant && to.is_none() {
             let needed = Message::NoHolder.into();
@@ -95,7 +90,7 @@ impl State {
                 needed,
             });
         }
-        let now = self.cluster_time;
+        let now = self.now.time;
         // If a holder that is being revoked is named as the next one, there is no node to leave.
         let from = from.filter(|from| Some(from) != to);
         let pending = Pending {
@@ -121,7 +116,7 @@ impl State {
         match (phase, mode) {
             // Settling ends the tenure if there is a successor.
             (Phase::Preparing, TransferMode::Handover)
-                if self.has(Rule::TransferAwaitsSuccessor) => {}
+                if self.now.has(Rule::TransferAwaitsSuccessor) => {}
             (Phase::Polling | Phase::Preparing, _) => self.end_tenure(cx, id, Cause::Ordered, None),
             (Phase::Active | Phase::Draining, TransferMode::Force) => {
                 self.revoke_tenure(cx, id, Cause::Ordered);
@@ -134,13 +129,19 @@ impl State {
             }
             _ => {}
         }
-        Self::done()
+        done()
     }
 
     pub(crate) fn abort_transfer(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Outcome {
-        let id = self.find_group(name)?;
-        self.check_settled(id)?;
-        let group = self.by_id(id);
+        let id = self.groups.find(name)?;
+        if self.shards.is_moving(id) {
+            // A move or a merge needs this handover.
+            return Err(Rejection::CannotChangeShard {
+                shard: name.clone(),
+                why: Message::HandoverNeeded.into(),
+            });
+        }
+        let group = self.groups.by_id(id);
         if group.pending.is_none() || !matches!(group.phase, Phase::Active | Phase::Draining) {
             let needed = Message::NoHandover.into();
             return Err(Rejection::WrongPhase {
@@ -150,12 +151,12 @@ impl State {
             });
         }
         self.keep_holder(cx, id);
-        Self::done()
+        done()
     }
 
     /// Calls off a handover, even if the holder wanted to leave.
     fn keep_holder(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         if let Some(holder) = group.holder().filter(|_| group.holder_withdraws()) {
             self.edit(id, |group| {
                 group
@@ -170,31 +171,42 @@ impl State {
 
     /// Calls off a pending transfer away from `node`, unless it names a successor.
     pub(crate) fn call_off_transfer(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let is_meant = |it: &Pending| {
-            it.kind == PendingKind::Transfer && it.to.is_none() && it.from.as_ref() == Some(node)
+        let is_meant = |pending: &Pending| {
+            pending.kind == PendingKind::Transfer
+                && pending.to.is_none()
+                && pending.from.as_ref() == Some(node)
         };
-        if self.by_id(id).pending.as_deref().is_some_and(is_meant) {
+        if self
+            .groups
+            .by_id(id)
+            .pending
+            .as_deref()
+            .is_some_and(is_meant)
+        {
             self.call_off(cx, id);
         }
     }
 
     /// Keeps a node that was about to leave a shard.
     pub(crate) fn keep_contender(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let Some((session, withdraws)) = self.standing_for(id, node) else {
+        let Some(facts) = self.reader().contender_on(self.groups.by_id(id), node) else {
             return;
         };
-        if self.by_id(id).holder() == Some(session.id) {
+        let (session, withdraws) = (facts.session, facts.contender.withdrawing);
+        if self.groups.by_id(id).holder() == Some(session) {
             self.keep_holder(cx, id);
         } else if withdraws {
             self.edit(id, |group| {
-                let contender = group.contenders.get_mut(&session.id);
+                let contender = group.contenders.get_mut(&session);
                 contender.expect("it was found above").withdrawing = false;
             });
             cx.dirty.insert(id);
-            if self.by_id(id).phase == Phase::Polling
-                && self.may_take_part(session.id, &self.by_id(id).key.name)
+            if self.groups.by_id(id).phase == Phase::Polling
+                && self
+                    .nodes()
+                    .may_take_part(session, &self.groups.by_id(id).key.name)
             {
-                self.join_poll(cx, id, session.id);
+                self.join_poll(cx, id, session);
             }
         }
     }
@@ -205,20 +217,20 @@ impl State {
         name: &NodeName,
         admission: NodeAdmission,
     ) -> Outcome {
-        let Some(node) = self.node(name) else {
+        let Some(node) = self.sessions.node(name) else {
             return Err(Rejection::UnknownNode { node: name.clone() });
         };
         let before = node.admission;
         let session = node.session;
         if before != admission {
-            self.set_admission(name, admission);
+            self.sessions.set_admission(name, admission);
             cx.emit(Event::NodeChanged { node: name.clone() });
         }
         let Some(session) = session else {
             return if admission == NodeAdmission::Draining {
-                Ok(moving(0))
+                moving(0)
             } else {
-                Self::done()
+                done()
             };
         };
         let seat = self
@@ -236,21 +248,16 @@ impl State {
                 .iter()
                 .filter(|id| self.drain_one(cx, *id, name))
                 .count();
-            return Ok(moving(moves as u32));
+            return moving(moves);
         }
         if before == NodeAdmission::Draining {
-            let drains = |group: &Group| {
-                group
-                    .pending
-                    .as_ref()
-                    .is_some_and(|p| p.kind == PendingKind::NodeDrain)
-            };
+            let drains = |group: &Group| group.is_pending(PendingKind::NodeDrain);
             for id in seat.held.iter() {
-                if drains(self.by_id(id))
-                    && matches!(self.by_id(id).phase, Phase::Active | Phase::Draining)
+                if drains(self.groups.by_id(id))
+                    && matches!(self.groups.by_id(id).phase, Phase::Active | Phase::Draining)
                 {
                     self.call_off(cx, id);
-                } else if drains(self.by_id(id)) {
+                } else if drains(self.groups.by_id(id)) {
                     self.edit(id, |group| group.pending = None);
                 }
             }
@@ -258,29 +265,30 @@ impl State {
         if admission == NodeAdmission::Open && before != admission {
             self.reconsider_node(cx, name);
         }
-        Self::done()
+        done()
     }
 
     /// Requests a group's handover again if this node holds it and is being drained.
     pub(crate) fn resume_drain(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) {
         let draining = self
+            .sessions
             .node(name)
-            .filter(|it| it.admission == NodeAdmission::Draining);
-        let session = draining.and_then(|it| it.session);
-        if session.is_some() && session == self.by_id(id).holder() {
+            .filter(|node| node.admission == NodeAdmission::Draining);
+        let session = draining.and_then(|node| node.session);
+        if session.is_some() && session == self.groups.by_id(id).holder() {
             self.drain_one(cx, id, name);
         }
     }
 
     /// Moves a group on from a closed node that was elected for its data, or as a last resort.
     pub(super) fn hand_back(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let tenure = self.by_id(id).tenure.as_ref();
-        let is_for_data = tenure.is_some_and(|it| it.won_by == Some(Criterion::Position));
-        let Some(node) = tenure.and_then(|it| self.node(it.node.as_ref()?)) else {
+        let tenure = self.groups.by_id(id).tenure.as_ref();
+        let is_for_data = tenure.is_some_and(|tenure| tenure.won_by == Some(Criterion::Position));
+        let Some(node) = tenure.and_then(|tenure| self.sessions.node(tenure.node.as_ref()?)) else {
             return;
         };
         let (name, admission) = (node.spec.name.clone(), node.admission);
-        if self.has(Rule::ClosedNodeHandsBack)
+        if self.now.has(Rule::ClosedNodeHandsBack)
             && admission != NodeAdmission::Open
             && (is_for_data || admission == NodeAdmission::Draining)
             && self.drain_one(cx, id, &name)
@@ -295,8 +303,8 @@ impl State {
 
     /// Requests the handover of a group from a draining node. False if it is under way already.
     fn drain_one(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) -> bool {
-        let now = self.cluster_time;
-        let group = self.by_id(id);
+        let now = self.now.time;
+        let group = self.groups.by_id(id);
         if group.phase == Phase::Revoking || group.has_requested_handover() {
             return false;
         }
@@ -322,13 +330,6 @@ impl State {
         moves_max: u32,
     ) -> Outcome {
         let moves = self.rebalance(cx, prefix, moves_max.min(BATCH_MAX as u32));
-        Ok(moving(moves))
-    }
-}
-
-fn moving(moves: u32) -> Reply {
-    Reply::Moving {
-        revision: Revision::ZERO,
-        moves,
+        moving(moves as usize)
     }
 }

@@ -3,20 +3,39 @@
 
 use quorate_types::{Cause, SessionId};
 
-use super::GroupId;
-use super::elect::Bid;
-use super::group::Group;
-use crate::state::State;
+use crate::groups::group::Group;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 
-impl State {
+impl GroupStore {
+    /// The session that released a group in good order, unless another has led since.
+    pub(super) fn released_by(&self, group: &Group) -> Option<SessionId> {
+        group.holder_last.as_ref()?;
+        self.poll_memory(group.id)?.released_by
+    }
+}
+
+impl GroupReader<'_> {
+    pub(super) fn has_agents(&self, group: &Group) -> bool {
+        self.nodes.agents.known().next().is_some()
+            && self
+                .contending_nodes(group)
+                .any(|node| self.nodes.agents.knows(node))
+    }
+}
+
+impl GroupWriter<'_> {
     /// Records whether the leader released in good order. Call it just before its tenure ends.
     /// Groups that neither poll nor have agents keep no record.
     pub(super) fn note_release(&mut self, id: GroupId, cause: Cause) {
-        let group = self.by_id(id);
-        let Some(tenure) = group.tenure.as_ref().filter(|it| it.activated_at.is_some()) else {
+        let group = self.groups.by_id(id);
+        let Some(tenure) = group
+            .tenure
+            .as_ref()
+            .filter(|tenure| tenure.activated_at.is_some())
+        else {
             return;
         };
-        let is_needed = self.poll_memory(id).is_some() || self.has_agents(group);
+        let is_needed = self.groups.poll_memory(id).is_some() || self.reader().has_agents(group);
         // A leader that withdraws or is deposed may have lost its data. One that is only slow, or
         // forced out by an operator, has not.
         let is_sound = cause == Cause::Released
@@ -27,27 +46,7 @@ impl State {
             && !group.holder_withdraws();
         let released_by = tenure.holder.filter(|_| is_sound);
         if is_needed {
-            self.poll_memory_mut(id).released_by = released_by;
+            self.groups.poll_memory_mut(id).released_by = released_by;
         }
-    }
-
-    /// The session that released a group in good order, unless another has led since.
-    pub(super) fn released_by(&self, group: &Group) -> Option<SessionId> {
-        group.holder_last.as_ref()?;
-        self.poll_memory(group.id)?.released_by
-    }
-
-    /// The bid of the session that released, even if its node is cordoned, drained or at its
-    /// limits. `None` in a group without agents.
-    pub(super) fn bid_to_return(&self, group: &Group) -> Option<Bid> {
-        let session = self.released_by(group)?;
-        let may_lead =
-            !self.session(session)?.revoked && !group.contenders.get(&session)?.withdrawing;
-        (self.bid_for_its_data(group, session)).filter(|_| may_lead && self.has_agents(group))
-    }
-
-    pub(super) fn has_agents(&self, group: &Group) -> bool {
-        self.known_agents().next().is_some()
-            && self.contending_nodes(group).any(|it| self.knows_agent(it))
     }
 }

@@ -1,15 +1,14 @@
 //! Contenders' reports about tenures: polled, ready, failed, released, declined.
 
-use crate::command::validate;
+use quorate_text::Message;
+use quorate_types::{Cause, Phase, PollAnswer, Position, Report, SessionKey, TenureId};
+
 use crate::context::Context;
-use crate::groups::GroupId;
 use crate::groups::group::Group;
 use crate::groups::handover::Retry;
 use crate::groups::lifecycle::strike;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
-use quorate_text::{Message, Quantity};
-use quorate_types::{Cause, Phase, PollAnswer, Position, Report, SessionKey, TenureId};
+use crate::groups::{GroupId, GroupWriter};
+use crate::reply::Rejection;
 
 fn wrong_phase(group: &Group, needed: Message) -> Rejection {
     Rejection::WrongPhase {
@@ -19,51 +18,21 @@ fn wrong_phase(group: &Group, needed: Message) -> Rejection {
     }
 }
 
-impl State {
-    /// Applies reports, even those of a revoked session: its release ends the wait early.
+impl GroupWriter<'_> {
+    /// Applies a report, even one of a revoked session: its release ends the wait early.
     pub(crate) fn report(
-        &mut self,
-        cx: &mut Context<'_>,
-        key: SessionKey,
-        reports: &[(TenureId, Report)],
-    ) -> Outcome {
-        if self.live(key).is_none() {
-            return Err(Rejection::UnknownSession { session: key.id });
-        }
-        validate::batch(Quantity::Reports, reports.len())?;
-        let mut refused = Vec::new();
-        for (at, (tenure, report)) in reports.iter().enumerate() {
-            if let Err(rejection) = self.report_one(cx, key, tenure, *report) {
-                refused.push((at as u32, rejection));
-            }
-        }
-        Self::batch_outcome(refused)
-    }
-
-    fn report_one(
         &mut self,
         cx: &mut Context<'_>,
         key: SessionKey,
         tenure: &TenureId,
         report: Report,
     ) -> Result<(), Rejection> {
-        let name = &tenure.group;
-        let id = self.groups.derived.names.get(name).copied();
-        let id = id.ok_or_else(|| Rejection::UnknownGroup {
-            group: name.clone(),
-        })?;
-        let group = self.by_id(id);
-        if group.tenure_key().as_ref() != Some(tenure) {
-            let current = group.tenure.as_ref().map(|t| t.number);
-            return Err(Rejection::StaleTenure {
-                tenure: tenure.clone(),
-                current,
-            });
-        }
+        let id = self.groups.reported(tenure)?;
+        let group = self.groups.by_id(id);
         let is_holder = group.holder() == Some(key.id);
         let is_successor = group.successor().is_some_and(|s| s.session == key.id);
         match report {
-            Report::Polled { .. } if self.has_replica_set(id) => {
+            Report::Polled { .. } if self.shards.has_replica_set(id) => {
                 Err(wrong_phase(group, Message::HostedWithSets))
             }
             Report::Polled { position } => self.report_polled(cx, id, key, position),
@@ -87,10 +56,13 @@ impl State {
             Report::Released { position } if is_holder => {
                 // A released position has no token, so a deposed leader's longer tail would seem to
                 // have reached it. A replica set knows the token, but a revocation must not wait for it.
-                let has_tokens = self.poll_memory(id).is_some_and(|it| it.has_tokens);
-                let is_floor =
-                    !has_tokens || self.has_replica_set(id) && group.phase != Phase::Revoking;
-                self.keep_needed_leader(cx, id);
+                let has_tokens = self
+                    .groups
+                    .poll_memory(id)
+                    .is_some_and(|memory| memory.has_tokens);
+                let is_floor = !has_tokens
+                    || self.shards.has_replica_set(id) && group.phase != Phase::Revoking;
+
                 self.end_tenure(cx, id, Cause::Released, position.filter(|_| is_floor));
                 Ok(())
             }
@@ -111,7 +83,7 @@ impl State {
         key: SessionKey,
         position: Position,
     ) -> Result<(), Rejection> {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let is_asked = group
             .tenure
             .as_ref()
@@ -123,8 +95,9 @@ impl State {
             let tenure = group.tenure_mut().expect("a polled group has a tenure");
             tenure.asked.insert(key.id, Some(position));
         });
-        if self.poll_memory(id).is_some() {
-            self.poll_memory_mut(id)
+        if self.groups.poll_memory(id).is_some() {
+            self.groups
+                .poll_memory_mut(id)
                 .answers
                 .retain(|(by, _)| *by != key.id);
         }
@@ -140,14 +113,17 @@ impl State {
         tenure: &TenureId,
         answer: PollAnswer,
     ) {
-        let group = self.group(&tenure.group);
-        let group = group.filter(|it| it.tenure_key().as_ref() == Some(tenure));
-        if let Some(id) = group.map(|it| it.id)
-            && let Some(node) = self.live(key).and_then(|it| it.node.as_ref())
-            && self.may_answer_for(id, node, answer.data)
+        let group = self.groups.get(&tenure.group);
+        let group = group.filter(|group| group.tenure_key().as_ref() == Some(tenure));
+        if let Some(id) = group.map(|group| group.id)
+            && let Some(node) = self
+                .sessions
+                .live(key)
+                .and_then(|session| session.node.as_ref())
+            && self.reader().may_answer_for(id, node, key.id, answer.data)
             && (self.report_polled(cx, id, key, Position(answer.position.offset))).is_ok()
         {
-            let memory = self.poll_memory_mut(id);
+            let memory = self.groups.poll_memory_mut(id);
             memory.answers.push((key.id, answer));
             (memory.has_tokens, memory.has_seen_data) = (true, true);
         }
@@ -159,16 +135,15 @@ impl State {
         id: GroupId,
         position: Position,
     ) -> Result<(), Rejection> {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         match group.phase {
             // The report was repeated after a reconnect.
             Phase::Active => Ok(()),
             Phase::Preparing => {
                 if let Some(required) = group.required.filter(|required| position < *required) {
                     let node = group
-                        .tenure
-                        .as_ref()
-                        .and_then(|t| t.node.clone())
+                        .holder_node()
+                        .cloned()
                         .expect("a preparing tenure has a node");
                     let why = Message::BehindPredecessor {
                         position: position.0,
@@ -196,7 +171,7 @@ impl State {
         is_holder: bool,
         is_successor: bool,
     ) -> Result<(), Rejection> {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let is_asked = group
             .tenure
             .as_ref()
@@ -208,8 +183,9 @@ impl State {
         if !is_successor && !is_asked {
             return Err(wrong_phase(group, Message::CannotFail));
         }
-        let now = self.cluster_time;
+        let now = self.now.time;
         let node = self
+            .sessions
             .live(key)
             .and_then(|s| s.node.clone())
             .expect("a contender is a node");

@@ -3,14 +3,22 @@
 use quorate_types::{Cause, Phase, SessionId, TenureId, Term};
 
 use crate::context::Context;
-use crate::groups::GroupId;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::groups::{GroupId, GroupStore, GroupWriter};
+use crate::reply::{Outcome, Rejection, done};
 
 /// Events of a session that ends, beside those of its groups.
 const EVENTS_BESIDE: usize = 16;
 
-impl State {
+impl GroupStore {
+    /// In how many groups a session takes part, counting each role.
+    pub(crate) fn seat_size(&self, session: SessionId) -> usize {
+        self.derived.seats.get(&session).map_or(0, |seat| {
+            seat.held.len() + seat.aside.len() + seat.contending.len()
+        })
+    }
+}
+
+impl GroupWriter<'_> {
     pub(crate) fn vacate_seat(&mut self, cx: &mut Context<'_>, session: SessionId, cause: Cause) {
         // As a whole: a node may lead many groups, and stand in all.
         let seat = self
@@ -35,11 +43,12 @@ impl State {
         for id in seat.contending.iter() {
             // The end of its own tenure may have removed the group or the contender.
             if self
-                .group_by(id)
+                .groups
+                .try_by_id(id)
                 .is_some_and(|group| group.contenders.contains_key(&session))
             {
                 self.change(id, |group| group.remove_contender(session));
-                self.reconsider_poll(cx, id);
+                self.reader().reconsider_poll(cx, id);
             }
         }
         cx.changed |= !seat.contending.is_empty();
@@ -53,7 +62,7 @@ impl State {
         session: SessionId,
         cause: Cause,
     ) {
-        let Some(group) = self.group_by(id) else {
+        let Some(group) = self.groups.try_by_id(id) else {
             return;
         };
         match group.phase {
@@ -80,18 +89,18 @@ impl State {
             let Some(id) = self.groups.derived.names.get(&tenure.group).copied() else {
                 continue;
             };
-            let group = self.by_id(id);
+            let group = self.groups.by_id(id);
             // A tenure that has ended meanwhile, for example by a release, needs no wait.
             if group.phase == Phase::Revoking && group.tenure_key().as_ref() == Some(tenure) {
                 self.end_tenure(cx, id, Cause::WaitedOut, None);
             }
         }
-        Self::done()
+        done()
     }
 
     /// Ends a tenure: by revocation if it is believed, otherwise at once.
     pub(crate) fn stop_tenure(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
-        match self.by_id(id).phase {
+        match self.groups.by_id(id).phase {
             Phase::Vacant | Phase::Revoking => {}
             Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),
             Phase::Active | Phase::Draining => self.revoke_tenure(cx, id, cause),
@@ -99,7 +108,7 @@ impl State {
     }
 
     /// Revokes the tenures of a revoked session, and takes it out of polls and handovers.
-    pub(crate) fn revoke_seat(&mut self, cx: &mut Context<'_>, id: SessionId) {
+    fn revoke_seat(&mut self, cx: &mut Context<'_>, id: SessionId) {
         let seat = self
             .groups
             .derived
@@ -108,7 +117,7 @@ impl State {
             .cloned()
             .unwrap_or_default();
         for group in seat.held.iter() {
-            match self.by_id(group).phase {
+            match self.groups.by_id(group).phase {
                 Phase::Preparing => self.end_tenure(cx, group, Cause::SessionRevoked, None),
                 Phase::Active | Phase::Draining => {
                     self.revoke_tenure(cx, group, Cause::SessionRevoked);
@@ -122,13 +131,6 @@ impl State {
         }
     }
 
-    /// In how many groups a session takes part, counting each role.
-    pub(crate) fn seat_size(&self, session: SessionId) -> usize {
-        self.groups.derived.seats.get(&session).map_or(0, |seat| {
-            seat.held.len() + seat.aside.len() + seat.contending.len()
-        })
-    }
-
     /// Ends a session's part in the groups for which it has lost its role, and resumes it where the
     /// role is back. It stays a contender, since its node would not know to contend again.
     pub(crate) fn follow_contender_role(
@@ -137,17 +139,17 @@ impl State {
         session: SessionId,
         had_role: impl Fn(&quorate_types::GroupName) -> bool,
     ) {
-        let roles = self.groups_contended(session).filter_map(|group| {
-            let has_role = self.may_take_part(session, &group.key.name);
+        let roles = self.groups.contended_by(session).filter_map(|group| {
+            let has_role = self.nodes().may_take_part(session, &group.key.name);
             (has_role != had_role(&group.key.name)).then_some((group.id, has_role))
         });
         for (id, has_role) in roles.collect::<Vec<_>>() {
-            let group = self.by_id(id);
+            let group = self.groups.by_id(id);
             if has_role {
                 if group.phase == Phase::Polling && !group.contenders[&session].withdrawing {
                     self.join_poll(cx, id, session);
                 }
-                self.rebalance_leaders();
+                self.groups.rebalance_leaders();
             } else if group.holder() == Some(session) {
                 self.stop_tenure(cx, id, Cause::Ordered);
             } else {
@@ -155,5 +157,13 @@ impl State {
             }
             cx.dirty.insert(id);
         }
+    }
+
+    /// Ends somebody else's session: its tenures are revoked and waited out (protocol, section 3).
+    pub(crate) fn revoke_session(&mut self, cx: &mut Context<'_>, id: SessionId) -> Outcome {
+        if self.sessions.revoke(cx, id)? {
+            self.revoke_seat(cx, id);
+        }
+        done()
     }
 }

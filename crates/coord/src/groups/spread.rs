@@ -10,13 +10,12 @@ use quorate_types::{ClusterTime, NodeAdmission, NodeName, Phase, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
-use crate::groups::GroupId;
 use crate::groups::elect::Bid;
 use crate::groups::group::{Group, PendingKind};
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
-use crate::operations::condition::Condition;
+use crate::nodes::facts::Condition;
 use crate::sessions::Node;
-use crate::state::State;
 
 /// Applying starts voluntary handovers by itself only while fewer than this are under way.
 pub const SPREAD_DRAINS_MAX: usize = 64;
@@ -111,17 +110,138 @@ enum Movable {
     No,
 }
 
-impl State {
+impl GroupStore {
+    /// Looks for groups to move, because a node can lead more of them.
+    pub(crate) fn rebalance_leaders(&mut self) {
+        self.balance.trigger();
+    }
+
+    /// Retries voluntary handovers that waited for a step. It visits all waiting groups, because
+    /// the step's node may have left the ones that it held back.
+    pub(crate) fn reconsider_handovers(&mut self) {
+        self.sweep.start();
+        self.rebalance_leaders();
+    }
+
+    /// The number of voluntary handovers under way.
+    #[must_use]
+    pub fn spreading(&self) -> usize {
+        self.derived.spreading
+    }
+}
+
+impl GroupReader<'_> {
     /// When spreading or the walk needs the next entry.
     pub(crate) fn balance_deadline(&self) -> Option<ClusterTime> {
-        let has_slot = self.groups.derived.spreading < SPREAD_DRAINS_MAX && !self.is_degraded();
+        let has_slot = self.groups.derived.spreading < SPREAD_DRAINS_MAX && !self.now.is_degraded;
         let is_waiting = self.groups.balance.active || !self.groups.derived.preempting.is_empty();
         if self.groups.sweep.cursor.is_some() || has_slot && is_waiting {
-            return Some(self.cluster_time);
+            return Some(self.now.time);
         }
         self.groups.balance.due
     }
 
+    /// How many groups [`Command::Rebalance`](crate::Command::Rebalance) should move in addition to
+    /// those that applying moves by itself; at most `wanted`.
+    ///
+    /// `Rebalance` ignores whether groups want to be spread, and searches until it has found as
+    /// many as it should move. So this examines a bounded number of groups first. If one of them
+    /// opts out, it returns 0; otherwise half of the groups found, since some may be moving by the
+    /// time the command is applied.
+    #[must_use]
+    pub fn spread_ahead(&self, wanted: usize) -> u32 {
+        // Contenders of higher priority come first, and use the slots that applying fills.
+        if !self.groups.balance.active
+            || !self.groups.derived.preempting.is_empty()
+            || self.now.is_degraded
+        {
+            return 0;
+        }
+        let total = self.total();
+        let donors = self
+            .sessions
+            .all()
+            .keys()
+            .filter(|session| self.is_donor(**session, total));
+        let held = donors
+            .filter_map(|session| self.groups.derived.seats.get(session))
+            .flat_map(|seat| seat.held.iter());
+        let mut found = 0;
+        for id in held.take(EXAMINED_MAX) {
+            let group = self.groups.by_id(id);
+            if !group.spec.spread {
+                return 0;
+            }
+            found += u32::from(matches!(self.movable(group), Movable::To(_)));
+            if found as usize == wanted * 2 {
+                break;
+            }
+        }
+        found / 2
+    }
+
+    /// The total load and weight of all nodes that may be elected.
+    fn total(&self) -> (u64, u64) {
+        self.sessions
+            .nodes()
+            .filter(|node| node.admission == NodeAdmission::Open && node.session.is_some())
+            .fold((0, 0), |(load, weight), node| {
+                (
+                    load + expected(node).0,
+                    weight + u64::from(node.spec.weight),
+                )
+            })
+    }
+
+    /// Whether a session's node carries more than its share.
+    fn is_donor(&self, session: SessionId, (load, weight): (u64, u64)) -> bool {
+        let node = self
+            .sessions
+            .node_name(session)
+            .and_then(|name| self.sessions.node(name));
+        node.is_some_and(|node| {
+            let (own, own_weight) = expected(node);
+            node.admission == NodeAdmission::Open
+                && u128::from(own) * u128::from(weight) > u128::from(load) * u128::from(own_weight)
+        })
+    }
+
+    /// The contender to which a group should move for balance, if any.
+    fn movable(&self, group: &Group) -> Movable {
+        if group.phase != Phase::Active || group.pending.is_some() {
+            return Movable::No;
+        }
+        let moved = u64::from(group.spec.weight);
+        let contest = self.contest(group);
+        let Some(holder) = contest.holder_bid() else {
+            return Movable::No;
+        };
+        let donor = expected(
+            self.sessions
+                .node(&holder.node)
+                .expect("a holder's node is filed"),
+        );
+        let mut bids = contest.followers();
+        bids.retain(|bid| {
+            let receiver = expected(
+                self.sessions
+                    .node(&bid.node)
+                    .expect("a bidder's node is filed"),
+            );
+            bid.condition == Condition::Well
+                && bid.is_ranked_at_least(&holder)
+                && evens_out(donor, receiver, moved)
+        });
+        match crate::groups::elect::best(bids, &group.key.name) {
+            None => Movable::No,
+            Some(_) if group.calm_until > self.now.time => Movable::Young(group.calm_until),
+            Some(_) if self.poll_would_wait(group) => Movable::No,
+            Some((bid, _)) => Movable::To(Box::new(bid)),
+        }
+    }
+}
+
+impl GroupWriter<'_> {
     /// Examines groups that need a leader or a successor, after a full node got room.
     pub(crate) fn run_sweep(&mut self, cx: &mut Context<'_>) {
         let Some(cursor) = self.groups.sweep.cursor else {
@@ -152,12 +272,12 @@ impl State {
             .groups
             .balance
             .due
-            .is_some_and(|due| due <= self.cluster_time)
+            .is_some_and(|due| due <= self.now.time)
         {
             self.groups.balance.due = None;
             self.groups.balance.trigger();
         }
-        if self.is_degraded() {
+        if self.now.is_degraded {
             return;
         }
         self.run_preempting(cx);
@@ -165,8 +285,8 @@ impl State {
             return;
         }
         let mut budget = EXAMINED_MAX;
-        let merging = self.merging();
-        let total = self.total();
+        let merging = self.shards.merging(self.groups);
+        let total = self.reader().total();
         let sessions = self.sessions.all().clone();
         let start = self
             .groups
@@ -185,7 +305,7 @@ impl State {
                 .filter(|(at, _)| at == session)
                 .map_or(GroupId(0), |(_, id)| id);
             for id in held.after(after) {
-                if !self.is_donor(*session, total) {
+                if !self.reader().is_donor(*session, total) {
                     break;
                 }
                 if budget == 0 || self.groups.derived.spreading >= SPREAD_DRAINS_MAX {
@@ -193,11 +313,11 @@ impl State {
                 }
                 budget -= 1;
                 self.groups.balance.cursor = Some((*session, id));
-                let group = self.by_id(id);
+                let group = self.groups.by_id(id);
                 if !group.spec.spread || merging.contains(&id) {
                     continue;
                 }
-                match self.movable(group) {
+                match self.reader().movable(group) {
                     Movable::To(bid) => self.start_drain(cx, id, Some(&bid), PendingKind::Spread),
                     Movable::Young(at) => {
                         let young = self.groups.balance.young.map_or(at, |young| young.min(at));
@@ -208,76 +328,19 @@ impl State {
             }
         }
         let is_moving = self.groups.derived.spreading > 0;
-        self.groups.balance.finish(self.cluster_time, is_moving);
-    }
-
-    /// Looks for groups to move, because a node can lead more of them.
-    pub(crate) fn rebalance_leaders(&mut self) {
-        self.groups.balance.trigger();
+        self.groups.balance.finish(self.now.time, is_moving);
     }
 
     /// Looks again for voluntary handovers in the groups of a node that is back.
     pub(crate) fn reconsider_node(&mut self, cx: &mut Context<'_>, node: &NodeName) {
-        let Some(session) = self.node(node).and_then(|it| it.session) else {
+        let Some(session) = self.sessions.session_of(node) else {
             return;
         };
         let derived = &self.groups.derived;
         let contended =
-            (derived.seats.get(&session).into_iter()).flat_map(|it| it.contending.iter());
+            (derived.seats.get(&session).into_iter()).flat_map(|seat| seat.contending.iter());
         (cx.dirty).extend(contended.filter(|id| derived.wanting.contains(*id)));
-        self.rebalance_leaders();
-    }
-
-    /// Retries voluntary handovers that waited for a step. It visits all waiting groups, because
-    /// the step's node may have left the ones that it held back.
-    pub(crate) fn reconsider_handovers(&mut self) {
-        self.groups.sweep.start();
-        self.rebalance_leaders();
-    }
-
-    /// The number of voluntary handovers under way.
-    #[must_use]
-    pub fn spreading(&self) -> usize {
-        self.groups.derived.spreading
-    }
-
-    /// How many groups [`Command::Rebalance`](crate::Command::Rebalance) should move in addition to
-    /// those that applying moves by itself; at most `wanted`.
-    ///
-    /// `Rebalance` ignores whether groups want to be spread, and searches until it has found as
-    /// many as it should move. So this examines a bounded number of groups first. If one of them
-    /// opts out, it returns 0; otherwise half of the groups found, since some may be moving by the
-    /// time the command is applied.
-    #[must_use]
-    pub fn spread_ahead(&self, wanted: usize) -> u32 {
-        // Contenders of higher priority come first, and use the slots that applying fills.
-        if !self.groups.balance.active
-            || !self.groups.derived.preempting.is_empty()
-            || self.is_degraded()
-        {
-            return 0;
-        }
-        let total = self.total();
-        let donors = self
-            .sessions
-            .all()
-            .keys()
-            .filter(|session| self.is_donor(**session, total));
-        let held = donors
-            .filter_map(|session| self.groups.derived.seats.get(session))
-            .flat_map(|seat| seat.held.iter());
-        let mut found = 0;
-        for id in held.take(EXAMINED_MAX) {
-            let group = self.by_id(id);
-            if !group.spec.spread {
-                return 0;
-            }
-            found += u32::from(matches!(self.movable(group), Movable::To(_)));
-            if found as usize == wanted * 2 {
-                break;
-            }
-        }
-        found / 2
+        self.groups.rebalance_leaders();
     }
 
     fn run_preempting(&mut self, cx: &mut Context<'_>) {
@@ -289,76 +352,26 @@ impl State {
                 return;
             };
             self.edit(id, |group| group.preempting = false);
-            let group = self.by_id(id);
+            let group = self.groups.by_id(id);
             if group.phase != Phase::Active
                 || group.pending.is_some()
-                || group.calm_until > self.cluster_time
+                || group.calm_until > self.now.time
             {
                 continue;
             }
-            if let Some(bid) = self.outranking(group) {
+            if let Some(bid) = self.reader().outranking(group) {
                 self.start_drain(cx, id, Some(&bid), PendingKind::Spread);
-            } else if self.has(Rule::PreemptionRetries) {
+            } else if self.now.has(Rule::PreemptionRetries) {
                 // Earlier groups have filled the better node. Wake up when another one has cooled down.
                 self.settle_active(cx, id);
             }
         }
     }
 
-    /// The total load and weight of all nodes that may be elected.
-    fn total(&self) -> (u64, u64) {
-        self.nodes()
-            .filter(|node| node.admission == NodeAdmission::Open && node.session.is_some())
-            .fold((0, 0), |(load, weight), node| {
-                (
-                    load + expected(node).0,
-                    weight + u64::from(node.spec.weight),
-                )
-            })
-    }
-
-    /// Whether a session's node carries more than its share.
-    fn is_donor(&self, session: SessionId, (load, weight): (u64, u64)) -> bool {
-        let node = self
-            .session(session)
-            .and_then(|s| s.node.as_ref())
-            .and_then(|name| self.node(name));
-        node.is_some_and(|node| {
-            let (own, own_weight) = expected(node);
-            node.admission == NodeAdmission::Open
-                && u128::from(own) * u128::from(weight) > u128::from(load) * u128::from(own_weight)
-        })
-    }
-
-    /// The contender to which a group should move for balance, if any.
-    fn movable(&self, group: &Group) -> Movable {
-        if group.phase != Phase::Active || group.pending.is_some() {
-            return Movable::No;
-        }
-        let moved = u64::from(group.spec.weight);
-        let Some(holder) = self.holder_bid(group) else {
-            return Movable::No;
-        };
-        let donor = expected(self.node(&holder.node).expect("a holder's node is filed"));
-        let mut bids = self.bids(group, group.is_prepared_for(), Some(holder.session));
-        bids.retain(|bid| {
-            let receiver = expected(self.node(&bid.node).expect("a bidder's node is filed"));
-            bid.condition == Condition::Well
-                && bid.is_ranked_at_least(&holder)
-                && evens_out(donor, receiver, moved)
-        });
-        match crate::groups::elect::best(bids, &group.key.name) {
-            None => Movable::No,
-            Some(_) if group.calm_until > self.cluster_time => Movable::Young(group.calm_until),
-            Some(_) if self.poll_would_wait(group) => Movable::No,
-            Some((bid, _)) => Movable::To(Box::new(bid)),
-        }
-    }
-
     /// Moves groups with a prefix, even if `spread` is off, by at most `moves_max` handovers.
     pub(super) fn rebalance(&mut self, cx: &mut Context<'_>, prefix: &str, moves_max: u32) -> u32 {
-        let total = self.total();
-        let merging = self.merging();
+        let total = self.reader().total();
+        let merging = self.shards.merging(self.groups);
         let mut moves = 0;
         let sessions = self.sessions.all().clone();
         for session in sessions.keys() {
@@ -370,14 +383,14 @@ impl State {
                 if moves == moves_max {
                     return moves;
                 }
-                if !self.is_donor(*session, total) {
+                if !self.reader().is_donor(*session, total) {
                     break;
                 }
-                let group = self.by_id(id);
+                let group = self.groups.by_id(id);
                 if !group.key.name.as_str().starts_with(prefix) || merging.contains(&id) {
                     continue;
                 }
-                if let Movable::To(bid) = self.movable(group) {
+                if let Movable::To(bid) = self.reader().movable(group) {
                     self.start_drain(cx, id, Some(&bid), PendingKind::Spread);
                     moves += 1;
                 }

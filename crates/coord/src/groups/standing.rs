@@ -3,7 +3,7 @@
 use quorate_types::{DirectiveSeq, Part, Phase, SessionId, SessionKey, StandingTenure};
 use serde::{Deserialize, Serialize};
 
-use crate::state::State;
+use crate::groups::GroupReader;
 
 /// The complete list of a session's parts at a directive number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,11 +53,9 @@ impl DirectiveCursor {
     }
 
     /// The complete list, from which the stream continues. `None` if the session is unknown here.
-    pub fn start(&mut self, state: &State) -> Option<Standing> {
-        if state.session(self.session.id)?.key != self.session {
-            return None;
-        }
-        let mut standing = state.standing(self.session.id)?;
+    pub fn start(&mut self, groups: GroupReader<'_>) -> Option<Standing> {
+        groups.sessions.live(self.session)?;
+        let mut standing = groups.standing(self.session.id)?;
         for found in &mut standing.parts {
             // Ask again even if the poll was answered: repeating the answer is harmless.
             if found.part == Part::Answered {
@@ -81,11 +79,11 @@ impl DirectiveCursor {
     }
 }
 
-impl State {
+impl GroupReader<'_> {
     /// All tenures in which a session takes part.
     #[must_use]
     pub fn standing(&self, session: SessionId) -> Option<Standing> {
-        let directive_seq = self.session(session)?.directive_seq;
+        let directive_seq = self.sessions.get(session)?.directive_seq;
         let Some(seat) = self.groups.derived.seats.get(&session) else {
             return Some(Standing {
                 directive_seq,
@@ -97,7 +95,7 @@ impl State {
             .iter()
             .chain(seat.aside.iter())
             .map(|id| {
-                let group = self.by_id(id);
+                let group = self.groups.by_id(id);
                 let tenure = group
                     .tenure
                     .as_ref()
@@ -119,7 +117,7 @@ impl State {
                     part,
                     token: tenure.token,
                     predecessor: group.predecessor,
-                    deadline_ms: tenure.deadline.map(|at| at.ms_since(self.cluster_time)),
+                    deadline_ms: tenure.deadline.map(|at| at.ms_since(self.now.time)),
                     successor: tenure.successor.as_ref().map(|s| s.node.clone()),
                 };
                 (id, view)

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, ClusterTime, FaultReport, GroupKey, GroupSpec, Phase, Predecessor,
+    Cause, ClusterTime, FaultReport, GroupKey, GroupName, GroupSpec, Phase, Predecessor,
     ProposedConfiguration, REASON_BYTES_MAX, Revision, SessionId,
 };
 use serde::Deserializer;
 
-use super::alike::Alike;
-use super::depose::REPORTS_KEPT_MAX;
-use super::group::{COOLDOWNS_MAX, Group, GroupBody, HISTORY_MAX, Tenure};
-use super::keys::{GROUP_KEYS_PREFIX, texts};
-use super::map::GroupMap;
-use super::spread::{Balance, Sweep};
-use super::{GroupId, GroupStore};
-use crate::snapshot::{bounded, ensure};
-use crate::state::State;
+use crate::groups::alike::Alike;
+use crate::groups::depose::REPORTS_KEPT_MAX;
+use crate::groups::group::{COOLDOWNS_MAX, Group, GroupBody, HISTORY_MAX, Tenure};
+use crate::groups::keys::texts;
+use crate::groups::map::GroupMap;
+use crate::groups::spread::{Balance, Sweep};
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
+use crate::snapshot::bounded;
+use crate::snapshot::ensure;
 
 /// The stored fields. The format interleaves them with those of the sessions.
 type Parts = (GroupId, GroupMap, Balance, Sweep, ClusterTime);
@@ -33,7 +33,7 @@ impl GroupStore {
         )
     }
 
-    /// The indexes are empty until [`State::rebuild`].
+    /// The indexes are empty until [`GroupWriter::rebuild`].
     pub(crate) fn from_parts((last, by_id, balance, sweep, granting_from): Parts) -> Self {
         Self {
             last,
@@ -47,7 +47,7 @@ impl GroupStore {
 }
 
 fn checksum<'a>(texts: impl Iterator<Item = &'a String>) -> u32 {
-    texts.fold(0, |sum, it| crc32c::crc32c_append(sum, it.as_bytes()))
+    texts.fold(0, |sum, text| crc32c::crc32c_append(sum, text.as_bytes()))
 }
 
 /// Interns values by checksum, so that equal ones share one allocation.
@@ -98,22 +98,26 @@ fn size_of_next<'a, T: Eq>(
     value: &'a Arc<T>,
     size_bytes: fn(&T) -> usize,
 ) -> u64 {
-    let known = last.filter(|it| it.0 == value);
-    let bytes = known.map_or_else(|| size_bytes(value), |it| it.1);
+    let known = last.filter(|entry| entry.0 == value);
+    let bytes = known.map_or_else(|| size_bytes(value), |entry| entry.1);
     last.insert((value, bytes)).1 as u64
 }
 
-impl State {
+impl GroupStore {
     /// The approximate size of all specs and configurations in a snapshot, which repeats them.
     /// It visits all contenders.
     #[must_use]
     pub fn stored_specs_bytes(&self) -> u64 {
         let (mut spec, mut configurations, mut sum) = (None, BTreeMap::new(), 0);
-        for group in self.groups.by_id.iter() {
+        for group in self.by_id.iter() {
             sum += size_of_next(&mut spec, &group.spec, GroupSpec::size_bytes);
             let standing = group.contenders.iter();
-            let standing = standing.map(|(session, it)| (Some(*session), &it.configuration));
-            let held = group.tenure.iter().map(|it| (it.holder, &it.configuration));
+            let standing =
+                standing.map(|(session, contender)| (Some(*session), &contender.configuration));
+            let held = group
+                .tenure
+                .iter()
+                .map(|tenure| (tenure.holder, &tenure.configuration));
             for (session, own) in standing.chain(held) {
                 let last = configurations.entry(session).or_default();
                 sum += size_of_next(last, own, ProposedConfiguration::size_bytes);
@@ -122,24 +126,29 @@ impl State {
         sum
     }
 
-    /// Asserts that indexes and loads match the data that they are derived from.
-    pub(crate) fn assert_indexes(&self) {
-        let mut twin = self.clone();
-        twin.rebuild();
-        assert!(
-            twin.groups.derived == self.groups.derived,
-            "an index differs: {:?} rebuilt, {:?} kept",
-            twin.groups.derived,
-            self.groups.derived
-        );
-        assert!(
-            twin.sessions == self.sessions,
-            "a load or the index of requests differs: {:?} rebuilt, {:?} kept",
-            twin.sessions,
-            self.sessions
+    /// Asserts that the indexes are those of a copy that was just rebuilt.
+    pub(crate) fn assert_indexes(&self, rebuilt: &Self) {
+        assert_eq!(
+            rebuilt.derived, self.derived,
+            "the groups' indexes, rebuilt and kept"
         );
     }
 
+    /// Whether each group has a name of its own, as the index by name shows.
+    pub(crate) fn check_names(&self) -> Result<(), String> {
+        let (names, groups) = (self.derived.names.len(), self.by_id.len());
+        ensure(names == groups, || {
+            format!("{groups} groups have {names} names")
+        })
+    }
+
+    /// Grants no tenure before this time.
+    pub(crate) fn delay_granting(&mut self, until: ClusterTime) {
+        self.granting_from = self.granting_from.max(until);
+    }
+}
+
+impl GroupReader<'_> {
     pub(crate) fn check_groups(&self) -> Result<(), String> {
         for group in self.groups.by_id.iter() {
             let id = group.id;
@@ -147,7 +156,7 @@ impl State {
                 .groups
                 .by_id
                 .get(id)
-                .is_some_and(|it| it.key == group.key);
+                .is_some_and(|filed| filed.key == group.key);
             ensure(is_filed && id <= self.groups.last, || {
                 format!("group {id:?} is misfiled")
             })?;
@@ -157,17 +166,9 @@ impl State {
         Ok(())
     }
 
-    /// Whether each group has a name of its own, as the index by name shows.
-    pub(crate) fn check_names(&self) -> Result<(), String> {
-        let (names, groups) = (self.groups.derived.names.len(), self.groups.by_id.len());
-        ensure(names == groups, || {
-            format!("{groups} groups have {names} names")
-        })
-    }
-
     fn check_group(&self, group: &Group) -> Result<(), String> {
         ensure(
-            group.key.created <= group.spec_revision && group.spec_revision <= self.revision,
+            group.key.created <= group.spec_revision && group.spec_revision <= self.now.revision,
             || "created or changed in the future".into(),
         )?;
         ensure(group.history.len() <= HISTORY_MAX, || {
@@ -190,12 +191,13 @@ impl State {
         ensure(!group.preempting || group.phase == Phase::Active, || {
             "preempted while not active".into()
         })?;
-        ensure(group.token_last.0 <= self.revision.0, || {
+        ensure(group.token_last.0 <= self.now.revision.0, || {
             "its token is of the future".into()
         })?;
         for session in group.contenders.keys() {
             let found = self
-                .session(*session)
+                .sessions
+                .get(*session)
                 .ok_or_else(|| format!("contender {session} is gone"))?;
             ensure(found.node.is_some(), || {
                 format!("contender {session} is no node")
@@ -241,9 +243,7 @@ impl State {
         check_reports(group, tenure)?;
         if let Some(successor) = &tenure.successor {
             self.check_part(group, successor.session)?;
-            let found = self
-                .session(successor.session)
-                .and_then(|s| s.node.as_ref());
+            let found = self.sessions.node_name(successor.session);
             ensure(found == Some(&successor.node), || {
                 "its successor is of another node".into()
             })?;
@@ -255,7 +255,8 @@ impl State {
             }
             (phase, Some(holder)) => {
                 let found = self
-                    .session(holder)
+                    .sessions
+                    .get(holder)
                     .ok_or_else(|| format!("its holder {holder} is gone"))?;
                 ensure(found.node.is_some() && found.node == tenure.node, || {
                     "its holder is of another node".into()
@@ -272,7 +273,8 @@ impl State {
 
     fn check_part(&self, group: &Group, session: SessionId) -> Result<(), String> {
         let found = self
-            .session(session)
+            .sessions
+            .get(session)
             .ok_or_else(|| format!("session {session} takes part and is gone"))?;
         ensure(!found.revoked, || {
             format!("session {session} takes part and is revoked")
@@ -281,27 +283,24 @@ impl State {
             format!("session {session} takes part and does not stand")
         })
     }
+}
 
-    /// Grants no tenure for at least `ms` from the state's time, because a session that this state
-    /// does not know may lead for so long. Only for a state that is saved, never for a served one.
-    pub fn delay_granting(&mut self, ms: u64) {
-        self.groups.granting_from = self.groups.granting_from.max(self.cluster_time.plus_ms(ms));
-    }
-
+impl GroupWriter<'_> {
     /// Voids all tenures, for a restore. No group gets a leader before `granting_from`.
-    pub(crate) fn void_groups(&mut self, granting_from: ClusterTime) {
+    /// Returns the groups that this removes, because they were being deleted.
+    pub(crate) fn void_groups(&mut self, granting_from: ClusterTime) -> Vec<GroupName> {
+        let mut removed = Vec::new();
         self.groups.granting_from = granting_from;
         self.groups.balance = Balance::default();
         self.groups.sweep = Sweep::default();
-        let created = self.revision;
+        let created = self.now.revision;
         let mut alike = Alike::default();
         for group in self.groups.by_id.clone().iter() {
             let id = group.id;
             if group.deleting {
-                let change = (group.key.name.clone(), None);
-                self.kv.write_own(GROUP_KEYS_PREFIX, vec![change]);
+                removed.push(group.key.name.clone());
                 self.groups.by_id.remove(id);
-                self.forget_polls(id);
+                self.groups.forget_polls(id);
             } else {
                 self.note_voters(id);
                 let mut body = GroupBody::clone(&group.body);
@@ -316,6 +315,7 @@ impl State {
                     .insert(id, Arc::new(Group { id, key, body }));
             }
         }
+        removed
     }
 }
 

@@ -11,12 +11,11 @@ use imbl::OrdMap;
 use quorate_types::{ClusterTime, ElectionPolicy, NodeName, PollAnswer, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
-use super::group::Group;
-use super::{GroupId, GroupStore};
 use crate::context::Context;
+use crate::groups::eligibility::{ContenderFacts, Purpose};
+use crate::groups::group::Group;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
-use crate::operations::condition::Condition;
-use crate::state::State;
 
 /// A node that left this long before a tenure ended is no longer waited for.
 const VOTER_AWAY_MS: u64 = 600_000;
@@ -35,8 +34,8 @@ pub(super) struct PollMemory {
     pub(super) answers: Vec<(SessionId, PollAnswer)>,
     /// The successor of a handover that ends in a poll.
     pub(super) heir: Option<NodeName>,
-    /// When accepting a loss last came to mean something else: a tenure ended, a poll began, or a
-    /// contender left it or lost its copy.
+    /// The last revision that outdated previews of a loss: a tenure ended, a poll began, or a
+    /// contender left the poll or lost its copy.
     pub(super) changed: Revision,
     /// The next round repeats one that elected nobody, so it is the same poll.
     pub(super) repeats: bool,
@@ -48,7 +47,7 @@ pub(super) struct PollMemory {
     pub(super) released_by: Option<SessionId>,
     /// Contenders that had not answered when the last poll elected a leader at its deadline.
     pub(super) silent: Vec<SessionId>,
-    /// When the last voter whose place a newcomer took was seen.
+    /// The latest `seen_at` of a voter that was dropped to make room for a new contender.
     displaced_at: Option<ClusterTime>,
 }
 
@@ -62,7 +61,10 @@ impl PollMemory {
     /// The recorded nodes that would be voters if the tenure ended at `end`.
     fn voters_at(&self, end: ClusterTime) -> impl Iterator<Item = &NodeName> {
         let is_recent = move |voter: &&Voter| voter.seen_at.plus_ms(VOTER_AWAY_MS) >= end;
-        self.voters.iter().filter(is_recent).map(|it| &it.node)
+        self.voters
+            .iter()
+            .filter(is_recent)
+            .map(|voter| &voter.node)
     }
 
     /// Whether a node that may have the last leader's writes is missing from the voters.
@@ -74,7 +76,11 @@ impl PollMemory {
 
     /// A newcomer takes the place of the node that left first, so changing names add no voters.
     fn note_contenders(&mut self, nodes: Vec<NodeName>, now: ClusterTime) {
-        for voter in self.voters.iter_mut().filter(|it| nodes.contains(&it.node)) {
+        for voter in self
+            .voters
+            .iter_mut()
+            .filter(|voter| nodes.contains(&voter.node))
+        {
             voter.seen_at = now;
         }
         for node in nodes {
@@ -82,8 +88,8 @@ impl PollMemory {
                 continue;
             }
             let voter = Voter { node, seen_at: now };
-            let departed = self.voters.iter_mut().filter(|it| it.seen_at < now);
-            match departed.min_by_key(|it| it.seen_at) {
+            let departed = self.voters.iter_mut().filter(|voter| voter.seen_at < now);
+            match departed.min_by_key(|voter| voter.seen_at) {
                 Some(place) => {
                     self.displaced_at = self.displaced_at.max(Some(place.seen_at));
                     *place = voter;
@@ -110,7 +116,23 @@ impl GroupStore {
     }
 }
 
-impl State {
+impl GroupStore {
+    pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
+        self.polls.0.get(&id).map(Arc::as_ref)
+    }
+
+    pub(super) fn poll_memory_mut(&mut self, id: GroupId) -> &mut PollMemory {
+        Arc::make_mut(self.polls.0.entry(id).or_default())
+    }
+
+    pub(super) fn forget_polls(&mut self, id: GroupId) {
+        if self.polls.0.contains_key(&id) {
+            self.polls.0.remove(&id);
+        }
+    }
+}
+
+impl<'a> GroupReader<'a> {
     /// Whether a handover would leave the group without a leader while its poll waits for answers.
     /// Always false for a group whose nodes have no agents, since only agents report health.
     #[must_use]
@@ -119,19 +141,20 @@ impl State {
             return false;
         }
         let voters = || {
-            let memory = self.poll_memory(group.id).into_iter();
-            let recorded = memory.flat_map(|it| it.voters_at(self.cluster_time));
+            let memory = self.groups.poll_memory(group.id).into_iter();
+            let recorded = memory.flat_map(|memory| memory.voters_at(self.now.time));
             self.contending_nodes(group).chain(recorded)
         };
-        if !voters().any(|it| self.knows_agent(it)) {
+        if !voters().any(|node| self.nodes.agents.knows(node)) {
             return false;
         }
-        // An unhealthy leader may still serve, and yet give no position. A step that works on the
-        // leader is no reason to keep it.
-        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        let answers = |it: &NodeName| match Some(it) == leader {
-            true => !self.fails_health(it),
-            false => self.condition_of(it) == Condition::Well && !self.is_taken(it),
+        let leader = group.holder_node();
+        let answers = |facts: ContenderFacts<'_>| {
+            if Some(facts.name()) == leader {
+                facts.may(Purpose::AnswerAsLeader)
+            } else {
+                facts.may(Purpose::AnswerAsFollower)
+            }
         };
         let needed = match group.spec.policy {
             ElectionPolicy::Freshest {
@@ -143,71 +166,60 @@ impl State {
         // So does one of a group without writes, also for a voter that a step has stopped.
         group.contenders.len() < needed
             || self.silent_contender(group).is_some()
-            || !self.contending_nodes(group).all(answers)
-            || voters().any(|it| Some(it) != leader && self.is_taken(it))
+            || !self.contenders(group).all(answers)
+            || voters().any(|node| Some(node) != leader && self.nodes.facts(node).steps().is_taken)
     }
 
     /// A follower for which the last poll waited in vain. The next one probably would too.
     #[must_use]
-    pub fn silent_contender(&self, group: &Group) -> Option<&NodeName> {
-        let mut silent = self.poll_memory(group.id)?.silent.iter();
+    pub fn silent_contender(&self, group: &Group) -> Option<&'a NodeName> {
+        let mut silent = self.groups.poll_memory(group.id)?.silent.iter();
         let follows =
-            |it: &&SessionId| group.contenders.contains_key(it) && group.holder() != Some(**it);
-        self.session(*silent.find(follows)?)?.node.as_ref()
+            |id: &&SessionId| group.contenders.contains_key(id) && group.holder() != Some(**id);
+        self.sessions.get(*silent.find(follows)?)?.node.as_ref()
     }
 
-    pub(super) fn contending_nodes<'a>(
-        &'a self,
-        group: &'a Group,
-    ) -> impl Iterator<Item = &'a NodeName> {
+    pub(super) fn contending_nodes(self, group: &'a Group) -> impl Iterator<Item = &'a NodeName> {
         let sessions = group.contenders.keys();
-        sessions.filter_map(|it| self.session(*it)?.node.as_ref())
+        sessions.filter_map(|id| self.sessions.get(*id)?.node.as_ref())
     }
 
     /// Call it when a contender leaves: a handover may have been waiting for that contender.
     pub(super) fn reconsider_poll(&self, cx: &mut Context<'_>, id: GroupId) {
-        if self.groups.derived.wanting.contains(id) && self.has_inferred_voters(self.by_id(id)) {
+        if self.groups.derived.wanting.contains(id)
+            && self.has_inferred_voters(self.groups.by_id(id))
+        {
             cx.dirty.insert(id);
         }
     }
 
     /// Whether a group is freshest and has no replica set, so its voters are whoever contended.
     pub(crate) fn has_inferred_voters(&self, group: &Group) -> bool {
-        self.has(Rule::CountedPolls) && group.is_freshest() && !self.has_replica_set(group.id)
+        self.now.has(Rule::CountedPolls)
+            && group.is_freshest()
+            && !self.shards.has_replica_set(group.id)
     }
+}
 
-    pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
-        self.groups.polls.0.get(&id).map(Arc::as_ref)
-    }
-
-    pub(super) fn poll_memory_mut(&mut self, id: GroupId) -> &mut PollMemory {
-        Arc::make_mut(self.groups.polls.0.entry(id).or_default())
-    }
-
-    /// Voids what operators have seen of a group's poll: see `accept_loss`.
+impl GroupWriter<'_> {
+    /// Outdates earlier previews of a loss in this group, so that `accept_loss` refuses them.
     pub(crate) fn note_poll_changed(&mut self, id: GroupId) {
-        self.poll_memory_mut(id).changed = self.revision_next();
-    }
-
-    pub(super) fn forget_polls(&mut self, id: GroupId) {
-        if self.groups.polls.0.contains_key(&id) {
-            self.groups.polls.0.remove(&id);
-        }
+        self.groups.poll_memory_mut(id).changed = self.now.revision_next();
     }
 
     /// Records the contenders of a led group. Call it before one leaves, and before the tenure
     /// ends.
     pub(super) fn note_voters(&mut self, id: GroupId) {
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let tenure = group.tenure.as_ref();
-        let is_led = tenure.is_some_and(|it| it.activated_at.is_some());
-        if !self.has(Rule::CountedPolls) || !is_led || !self.is_polled(group) {
+        let is_led = tenure.is_some_and(|tenure| tenure.activated_at.is_some());
+        if !self.now.has(Rule::CountedPolls) || !is_led || !self.reader().is_polled(group) {
             return;
         }
-        let nodes = self.contending_nodes(group).cloned();
-        let nodes = nodes.filter(|_| !self.is_shard(id)).collect();
-        let (now, revision) = (self.cluster_time, self.revision_next());
-        let memory = self.poll_memory_mut(id);
+        let nodes = self.reader().contending_nodes(group).cloned();
+        let nodes = nodes.filter(|_| !self.shards.is_shard(id)).collect();
+        let (now, revision) = (self.now.time, self.now.revision_next());
+        let memory = self.groups.poll_memory_mut(id);
         memory.note_contenders(nodes, now);
         memory.changed = revision;
     }
@@ -215,7 +227,7 @@ impl State {
     /// Records the contenders of each group that a session is about to leave.
     pub(crate) fn note_voters_of(&mut self, session: SessionId) {
         let seat = self.groups.derived.seats.get(&session);
-        if let Some(seat) = seat.filter(|_| self.has(Rule::CountedPolls)) {
+        if let Some(seat) = seat.filter(|_| self.now.has(Rule::CountedPolls)) {
             for id in seat.contending.clone().iter() {
                 self.note_voters(id);
             }

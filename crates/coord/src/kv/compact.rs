@@ -2,9 +2,11 @@
 //!
 //! The compacted revision itself can still be read, and watches may start there.
 
-use super::commands::SWEPT_MAX;
 use super::effort::{key_effort, sum_up_to};
 use super::{KvError, KvStore};
+
+/// Most changes freed by one `Advance` after a compaction: some milliseconds of work.
+pub(crate) const SWEPT_MAX: usize = 2_000;
 
 impl KvStore {
     /// Compacts the history before a revision.

@@ -6,7 +6,7 @@ use quorate_text::Quantity;
 
 use super::{CompareTarget, KeyRange, KeyValue, KvChange, KvOp, KvStore, Range, SortTarget};
 use crate::command::validate;
-use crate::groups::keys::GROUP_KEYS_PREFIX;
+use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::reply::Rejection;
 
 /// Comparing this many bytes of a key or value counts as one more visit.

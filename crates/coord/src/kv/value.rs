@@ -8,7 +8,7 @@ use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Blob, KeyValue};
-use crate::groups::keys as group_keys;
+use crate::kv::group_key;
 
 /// A key's value. Its bytes depend on the key: [`KeyValue::value`] returns them.
 #[derive(Clone)]
@@ -59,7 +59,7 @@ impl KeyValue {
     pub fn value(&self) -> Cow<'_, [u8]> {
         match &self.value.0 {
             Form::Whole(bytes) => Cow::Borrowed(bytes),
-            Form::OfGroup(rest) => Cow::Owned(group_keys::value(&self.key, rest).into_bytes()),
+            Form::OfGroup(rest) => Cow::Owned(group_key::value(&self.key, rest).into_bytes()),
         }
     }
 
@@ -68,7 +68,7 @@ impl KeyValue {
     pub fn value_blob(&self) -> Blob {
         match &self.value.0 {
             Form::Whole(bytes) => bytes.clone(),
-            Form::OfGroup(rest) => group_keys::value(&self.key, rest).as_str().into(),
+            Form::OfGroup(rest) => group_key::value(&self.key, rest).as_str().into(),
         }
     }
 
@@ -77,14 +77,14 @@ impl KeyValue {
     pub fn value_len(&self) -> usize {
         match &self.value.0 {
             Form::Whole(bytes) => bytes.len(),
-            Form::OfGroup(rest) => group_keys::value_len(&self.key, rest),
+            Form::OfGroup(rest) => group_key::value_len(&self.key, rest),
         }
     }
 
     /// The part of the value that alike groups share, if this is a group's key.
     pub(crate) fn rest_of_group(&self) -> Option<&str> {
         match &self.value.0 {
-            Form::Whole(bytes) => group_keys::rest_of(&self.key, bytes),
+            Form::Whole(bytes) => group_key::rest_of(&self.key, bytes),
             Form::OfGroup(rest) => Some(rest),
         }
     }
@@ -189,7 +189,7 @@ mod tests {
 
     fn of_group(name: &str, value: Value) -> KeyValue {
         KeyValue {
-            key: format!("{}{name}", group_keys::GROUP_KEYS_PREFIX)
+            key: format!("{}{name}", group_key::GROUP_KEYS_PREFIX)
                 .as_str()
                 .into(),
             value,

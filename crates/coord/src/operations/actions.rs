@@ -11,10 +11,9 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::budget::{DisruptionBudget, Gate};
-use super::{Operation, StepPhase};
 use crate::context::Context;
-use crate::state::State;
+use crate::operations::budget::{DisruptionBudget, Gate};
+use crate::operations::{Operation, OperationReader, OperationWriter, StepPhase};
 
 /// The time that an agent gives a command between SIGTERM and SIGKILL.
 const STOP_MS: u64 = 10_000;
@@ -60,18 +59,19 @@ impl OperationAction {
     }
 
     /// Taking a node or giving it back visits its groups.
-    pub(super) fn effort(&self, state: &State) -> usize {
+    pub(super) fn effort(&self, reader: OperationReader<'_>) -> usize {
         use OperationActionKind::{Begin, Finish, HandOver, Order};
         let (Begin(at) | HandOver(at) | Order(at) | Finish(at)) = self.kind else {
             return 1;
         };
-        let operation = state.operations.operations.get(&self.operation);
-        let Some(operation) = operation.filter(|it| (at as usize) < it.steps.len()) else {
+        let operation = reader.operations.by_number.get(&self.operation);
+        let Some(operation) = operation.filter(|operation| (at as usize) < operation.steps.len())
+        else {
             return 1;
         };
-        let node = state.node_of_step(operation.planned_at(at as usize)).ok();
-        let session = node.and_then(|node| state.node(node)?.session);
-        1 + operation.by_node.len() + session.map_or(0, |it| state.seat_size(it))
+        let node = reader.node_of_step(operation.planned_at(at as usize)).ok();
+        let session = node.and_then(|node| reader.sessions.node(node)?.session);
+        1 + operation.by_node.len() + session.map_or(0, |id| reader.groups.seat_size(id))
     }
 }
 
@@ -106,23 +106,47 @@ impl Operation {
             .canaries
             .iter()
             .map(|at| self.steps[*at as usize].phase);
-        (progress.pacing.canary > 0 && !progress.is_canary_over && !self.undoes)
-            .then(|| phases.filter(|it| *it != StepPhase::Skipped).collect())
+        (progress.pacing.canary > 0 && !progress.is_canary_over && !self.undoes).then(|| {
+            phases
+                .filter(|phase| *phase != StepPhase::Skipped)
+                .collect()
+        })
     }
 
     /// Whether a step has to wait for the pause after the canaries.
     pub(super) fn awaits_canary(&self, at: usize) -> bool {
         !self.progress.canaries.contains(&(at as u32))
-            && (self.canaries()).is_some_and(|it| it.len() >= self.progress.pacing.canary as usize)
+            && (self.canaries())
+                .is_some_and(|canaries| canaries.len() >= self.progress.pacing.canary as usize)
     }
 
     fn are_canaries_done(&self) -> bool {
-        let done = |all: Vec<StepPhase>| all.iter().filter(|it| **it == StepPhase::Done).count();
+        let done = |all: Vec<StepPhase>| {
+            all.iter()
+                .filter(|phase| **phase == StepPhase::Done)
+                .count()
+        };
         (self.canaries().map(done)).is_some_and(|done| done >= self.progress.pacing.canary as usize)
     }
 }
 
-impl State {
+impl OperationReader<'_> {
+    /// Whether the node of a step that was reported as done serves again.
+    fn is_back(&self, operation: &Operation, at: usize) -> bool {
+        let step = &operation.steps[at];
+        let is_up = |node| {
+            (self.sessions.session_of(node).is_some() || !step.returns)
+                && self.nodes().outage_of(node).is_none()
+                && !self.shard_reader().is_opening_copies(node)
+        };
+        // A step on a leader does not wait for a node that is known to be down: the budget counts
+        // it.
+        !self.awaits_keep_alives(step)
+            && (!step.record.is_unsettled || step.node.as_ref().is_none_or(is_up))
+    }
+}
+
+impl OperationWriter<'_> {
     /// Takes an action if its preconditions hold, and says whether they did.
     pub(super) fn apply_operation_action(
         &mut self,
@@ -137,13 +161,15 @@ impl State {
             return is_taken;
         }
         let number = action.operation;
-        let operation = self.operations.operations.get(&number);
-        let Some(operation) = operation.filter(|it| !it.is_over && it.undoes == action.undoes)
+        let operation = self.operations.by_number.get(&number);
+        let Some(operation) =
+            operation.filter(|operation| !operation.is_over && operation.undoes == action.undoes)
         else {
             return false;
         };
-        let is =
-            |at: u32, phase| (operation.steps.get(at as usize)).is_some_and(|it| it.phase == phase);
+        let is = |at: u32, phase| {
+            (operation.steps.get(at as usize)).is_some_and(|step| step.phase == phase)
+        };
         let is_taken = match action.kind {
             Kind::Begin(at) => {
                 is(at, StepPhase::Waiting) && self.begin_step(cx, number, at as usize)
@@ -173,7 +199,7 @@ impl State {
             Kind::End | Kind::Heard(..) => false,
         };
         let is_put_off = matches!(action.kind, Kind::Begin(at) | Kind::Order(at)
-            if is_taken && self.operations.operations[&number].steps[at as usize].record.was_put_off);
+            if is_taken && self.operations.by_number[&number].steps[at as usize].record.was_put_off);
         if is_put_off {
             self.touch_operations(cx);
         } else if is_taken {
@@ -188,7 +214,7 @@ impl State {
         number: OperationNumber,
         kind: OperationActionKind,
     ) -> bool {
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         let (progress, pacing) = (&operation.progress, &operation.progress.pacing);
         let why = match kind {
             OperationActionKind::PauseAfterCanary => {
@@ -196,7 +222,7 @@ impl State {
                     steps: pacing.canary,
                 })
             }
-            OperationActionKind::PauseStalled => (self.cluster_time.ms_since(progress.advanced_at)
+            OperationActionKind::PauseStalled => (self.now.time.ms_since(progress.advanced_at)
                 >= pacing.wait_max_ms)
                 .then_some(Message::NoProgress {
                     ms: pacing.wait_max_ms,
@@ -217,7 +243,7 @@ impl State {
     }
 
     fn begin_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        let operation = Arc::clone(&self.operations.operations[&number]);
+        let operation = Arc::clone(&self.operations.by_number[&number]);
         if !operation.may_begin_steps()
             || !operation.current_stage().0.contains(&at)
             || operation.awaits_canary(at)
@@ -225,7 +251,7 @@ impl State {
             return false;
         }
         let planned = operation.planned_at(at);
-        let Ok(node) = DisruptionBudget::new(self, number, Gate::Begin)
+        let Ok(node) = DisruptionBudget::new(self.reader(), number, Gate::Begin)
             .admit(planned)
             .cloned()
         else {
@@ -234,7 +260,7 @@ impl State {
         if operation.steps[at]
             .node
             .as_ref()
-            .is_some_and(|it| *it != node)
+            .is_some_and(|other| *other != node)
         {
             // The step moves to another leader, whose agent knows nothing of it.
             self.give_back(cx, number, at);
@@ -253,8 +279,8 @@ impl State {
         }
         // A node that this operation works on again counts again.
         progress.excluded.remove(&node);
-        let label = self.limit_label(&operation.plan, &node).cloned();
-        let wall = self.estimated_wall();
+        let label = self.reader().limit_label(&operation.plan, &node).cloned();
+        let wall = self.reader().estimated_wall();
         let mut step = self.step_mut(number, at);
         step.phase = StepPhase::Clearing;
         (step.node, step.label) = (Some(node.clone()), label);
@@ -263,40 +289,45 @@ impl State {
         self.take_leadership(cx, number, at, &node);
         // The next action of the same plan must see that this node cannot lead.
         self.update_bars(cx);
-        if self.has_handed_over(&planned.after, &node) {
+        if self.reader().has_handed_over(&planned.after, &node) {
             self.give_order(number, at);
         }
         true
     }
 
     fn ask_again(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         if let Some(node) = operation.steps[at].node.clone()
             && operation.paused.is_none()
-            && self.lacks_drain(operation, at)
+            && self.reader().lacks_drain(operation, at)
         {
             self.take_leadership(cx, number, at, &node);
             return true;
         }
         let group = self
+            .reader()
             .stalled_handover(operation, at)
-            .map(|it| it.key.name.clone());
-        group.is_some_and(|it| self.transfer(cx, &it, None, TransferMode::Handover).is_ok())
+            .map(|group| group.key.name.clone());
+        group.is_some_and(|name| {
+            self.group_writer()
+                .transfer(cx, &name, None, TransferMode::Handover)
+                .is_ok()
+        })
     }
 
     fn order_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         let planned = operation.planned_at(at);
         let Some(node) = &operation.steps[at].node else {
             return false;
         };
-        let is_clear =
-            self.has_handed_over(&planned.after, node) && !self.lacks_drain(operation, at);
+        let is_clear = self.reader().has_handed_over(&planned.after, node)
+            && !self.reader().lacks_drain(operation, at);
         // A paused operation must not go on with handovers that fail.
         if !is_clear && operation.paused.is_none() {
             return false;
         }
-        let mut budget = DisruptionBudget::new(self, number, Gate::Order);
+        let mut budget = DisruptionBudget::new(self.reader(), number, Gate::Order);
         if operation.paused.is_none() && budget.admit(planned).ok() == Some(node) {
             self.give_order(number, at);
             return true;
@@ -319,13 +350,18 @@ impl State {
 
     /// Orders a step that the budget has just admitted.
     fn give_order(&mut self, number: OperationNumber, at: usize) {
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         let node = operation.steps[at].node.as_ref().expect("it has begun");
-        let agent = self.trusted_agent(node).expect("it was admitted").session;
+        let agent = self
+            .reader()
+            .nodes()
+            .trusted_agent(node)
+            .expect("it was admitted")
+            .session;
         let (planned, undoes) = (operation.planned_at(at), operation.undoes);
         let is_on_node = matches!(planned.on, StepPlace::Node(_));
-        let session = self.session_of(node);
-        let token = FencingToken(self.revision_next().0);
+        let session = self.sessions.session_of(node);
+        let token = FencingToken(self.now.revision_next().0);
         let mut step = self.step_mut(number, at);
         step.attempt += 1;
         step.phase = StepPhase::Ordered {
@@ -342,25 +378,14 @@ impl State {
         }
     }
 
-    /// Whether the node of a step that was reported as done serves again.
-    fn is_back(&self, operation: &Operation, at: usize) -> bool {
-        let step = &operation.steps[at];
-        let is_up = |node| {
-            (self.session_of(node).is_some() || !step.returns)
-                && self.outage_of(node).is_none()
-                && !self.is_opening_copies(node)
-        };
-        // A step on a leader does not wait for a node that is known to be down: the budget counts
-        // it.
-        !self.awaits_keep_alives(step)
-            && (!step.record.is_unsettled || step.node.as_ref().is_none_or(is_up))
-    }
-
     fn finish_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        if !self.is_back(&self.operations.operations[&number], at) {
+        if !self
+            .reader()
+            .is_back(&self.operations.by_number[&number], at)
+        {
             return false;
         }
-        let now = self.cluster_time;
+        let now = self.now.time;
         let operation = self.operation_mut(number).expect("it is under way");
         operation.progress.finished_at = Some(now);
         let phase = if operation.undoes {
@@ -374,7 +399,7 @@ impl State {
 
     /// Keeps a step's node in the budget while its command is stopped, and for at least `least_ms`.
     pub(super) fn note_stopping(&mut self, number: OperationNumber, at: usize, least_ms: u64) {
-        let until = self.cluster_time.plus_ms(least_ms.max(STOP_MS) * 5 / 4);
+        let until = self.now.time.plus_ms(least_ms.max(STOP_MS) * 5 / 4);
         let operation = self.operation_mut(number).expect("it is under way");
         let node = operation.steps[at].node.clone().expect("it was ordered");
         operation.progress.stopping.insert(node, until);
@@ -383,10 +408,16 @@ impl State {
     /// Call it before an operator takes a step's order away, if it has one. What the command has
     /// begun may yet take the node down.
     pub(super) fn note_order_withdrawn(&mut self, number: OperationNumber, at: usize) {
-        let phase = self.operations.operations[&number].steps[at].phase;
+        let phase = self.operations.by_number[&number].steps[at].phase;
         if let StepPhase::Ordered { session, .. } = phase {
             // An agent that is cut off stops the command within a TTL.
-            self.note_stopping(number, at, self.session(session).map_or(0, |it| it.ttl_ms));
+            self.note_stopping(
+                number,
+                at,
+                self.sessions
+                    .get(session)
+                    .map_or(0, |session| session.ttl_ms),
+            );
         }
     }
 
@@ -410,10 +441,10 @@ impl State {
                 StepPhase::Undone => StepEnd::Undone,
                 _ => StepEnd::Skipped,
             };
-            self.note_step(cx, number, at, end);
+            self.operations.note_step(cx, number, at, end);
         }
         if was_taken {
-            self.reconsider_handovers();
+            self.groups.reconsider_handovers();
         }
         self.give_back(cx, number, at);
     }

@@ -10,10 +10,11 @@ use quorate_types::{
     TailState,
 };
 
-use super::agents::Outage;
-use super::{Operation, Step, StepPhase};
+use crate::groups::eligibility::Purpose;
 use crate::groups::group::Group;
-use crate::state::State;
+use crate::nodes::Outage;
+use crate::nodes::facts::{Condition, NodeFacts};
+use crate::operations::{Operation, OperationReader, OperationStore, StepPhase};
 
 /// Nodes with the same value of this label count against each other's operations.
 const SERVICE_LABEL: &str = "service";
@@ -80,9 +81,9 @@ struct Claims<'a> {
 }
 
 impl<'a> Claims<'a> {
-    fn new(state: &'a State, gate: Gate) -> Self {
+    fn new(reader: OperationReader<'a>, gate: Gate) -> Self {
         let mut claims = Self::default();
-        for (number, operation) in state.running_operations() {
+        for (number, operation) in reader.operations.running() {
             for (at, step) in operation
                 .steps
                 .under_way()
@@ -92,7 +93,7 @@ impl<'a> Claims<'a> {
                 if step.is_under_way() && (gate == Gate::Begin || step.phase != StepPhase::Clearing)
                 {
                     claims.busy.insert(node, number);
-                } else if state.keeps_node(step) {
+                } else if step.keeps_node(reader.nodes().facts(node).passes_health) {
                     claims.unsettled.insert(node, number);
                 } else {
                     continue;
@@ -104,9 +105,9 @@ impl<'a> Claims<'a> {
                 }
             }
         }
-        for (number, operation) in state.operations() {
+        for (number, operation) in reader.operations.iter() {
             let stopping = operation.progress.stopping.iter();
-            for (node, _) in stopping.filter(|(_, until)| **until > state.cluster_time) {
+            for (node, _) in stopping.filter(|(_, until)| **until > reader.now.time) {
                 claims.unsettled.insert(node, number);
                 claims.disrupted.insert(node);
             }
@@ -117,15 +118,15 @@ impl<'a> Claims<'a> {
 
 /// The nodes that one operation counts, and those of them that are unavailable.
 struct Account<'a> {
-    state: &'a State,
+    reader: OperationReader<'a>,
     operation: &'a Operation,
     counted: BTreeSet<&'a NodeName>,
     unavailable: BTreeMap<&'a NodeName, Unavailable<'a>>,
 }
 
 impl<'a> Account<'a> {
-    fn new(state: &'a State, number: OperationNumber, claims: &Claims<'a>) -> Self {
-        let operation = state.operations.operations[&number].as_ref();
+    fn new(reader: OperationReader<'a>, number: OperationNumber, claims: &Claims<'a>) -> Self {
+        let operation = reader.operations.by_number[&number].as_ref();
         let own = claims
             .busy
             .iter()
@@ -133,20 +134,24 @@ impl<'a> Account<'a> {
             .map(|(node, _)| *node);
         let counted: BTreeSet<_> = own
             .chain(operation.nodes())
-            .chain(state.service_of(operation))
+            .chain(reader.operations.service_of(operation))
             .collect();
         let unavailable = counted.iter().filter_map(|&node| {
             let why = match (claims.busy.get(node), claims.unsettled.get(node)) {
                 (Some(by), _) => Unavailable::Busy(*by),
                 _ if operation.progress.excluded.contains(node) => return None,
                 (_, Some(by)) => Unavailable::Unsettled(*by),
-                _ => (state.outage_of(node).map(Unavailable::Down))
-                    .or_else(|| state.unheard_session(node).map(|_| Unavailable::Unheard))?,
+                _ => (reader.nodes().outage_of(node).map(Unavailable::Down)).or_else(|| {
+                    reader
+                        .nodes()
+                        .unheard_session(node)
+                        .map(|_| Unavailable::Unheard)
+                })?,
             };
             Some((node, why))
         });
         Self {
-            state,
+            reader,
             operation,
             unavailable: unavailable.collect(),
             counted,
@@ -164,10 +169,11 @@ impl<'a> Account<'a> {
             let value = self.label_of(node, label);
             let is_alike = |other: &NodeName| match self.label_of(other, label) {
                 // A forgotten node may have had any value.
-                None if !self.state.knows_agent(other) => true,
+                None if !self.reader.operations.agents.knows(other) => true,
                 theirs => theirs == value,
             };
-            let alike = (self.unavailable.keys()).filter(|it| **it != node && is_alike(it));
+            let alike =
+                (self.unavailable.keys()).filter(|other| **other != node && is_alike(other));
             if alike.count() >= *most as usize {
                 return Err(Obstacle::LabelExhausted(label, value.map(String::as_str)));
             }
@@ -176,7 +182,7 @@ impl<'a> Account<'a> {
     }
 
     fn label_of(&self, node: &NodeName, label: &str) -> Option<&'a String> {
-        match self.state.operations.known_agents.get(node) {
+        match self.reader.operations.agents.known_on(node) {
             Some(known) => known.labels.get(label),
             // The agent left at level 2, or was forgotten.
             None => self.operation.steps[*self.operation.by_node.get(node)?.first()?]
@@ -188,7 +194,7 @@ impl<'a> Account<'a> {
 
 /// The nodes that one operation may still take, in one version of the state.
 pub(super) struct DisruptionBudget<'a> {
-    state: &'a State,
+    reader: OperationReader<'a>,
     claims: Claims<'a>,
     own: Account<'a>,
     /// A running command was ordered within its operation's budget, which must still hold when it
@@ -203,22 +209,25 @@ pub(super) struct DisruptionBudget<'a> {
 }
 
 impl<'a> DisruptionBudget<'a> {
-    pub(super) fn new(state: &'a State, number: OperationNumber, gate: Gate) -> Self {
-        let claims = Claims::new(state, gate);
-        let others = claims.commanding.iter().filter(|it| **it != number);
-        let absent = (state.known_agents())
-            .filter(|(node, it)| it.expects_session && state.session_of(node).is_none());
+    pub(super) fn new(reader: OperationReader<'a>, number: OperationNumber, gate: Gate) -> Self {
+        let claims = Claims::new(reader, gate);
+        let others = claims.commanding.iter().filter(|other| **other != number);
+        let absent = (reader.operations.agents.known()).filter(|(node, known)| {
+            known.expects_session && reader.sessions.session_of(node).is_none()
+        });
         Self {
-            state,
-            own: Account::new(state, number, &claims),
+            reader,
+            own: Account::new(reader, number, &claims),
             others: others
-                .map(|it| (*it, Account::new(state, *it, &claims)))
+                .map(|other| (*other, Account::new(reader, *other, &claims)))
                 .collect(),
             claims,
             absent: absent.map(|(node, _)| node).collect(),
-            unsaved: (state.divergences())
-                .filter(|it| it.tail.state == TailState::Unsaved)
-                .map(|it| (&it.tail.node, it.id))
+            unsaved: reader
+                .divergences
+                .iter()
+                .filter(|divergence| divergence.tail.state == TailState::Unsaved)
+                .map(|divergence| (&divergence.tail.node, divergence.id))
                 .collect(),
             stranded: BTreeMap::new(),
         }
@@ -233,20 +242,23 @@ impl<'a> DisruptionBudget<'a> {
         let busy = self
             .unavailable()
             .values()
-            .filter(|it| matches!(it, Unavailable::Busy(_)));
+            .filter(|why| matches!(why, Unavailable::Busy(_)));
         busy.count() >= self.own.operation.plan.limits.at_once as usize
     }
 
     /// Whether only failing health commands of others keep a node, and no group needs it meanwhile.
     pub(super) fn awaits_only_health(&self, node: &'a NodeName) -> bool {
-        let mut others = self.unavailable().iter().filter(|(it, _)| **it != node);
+        let mut others = self
+            .unavailable()
+            .iter()
+            .filter(|(other, _)| **other != node);
         let needs = Needs {
             others: true,
             deposes: false,
         };
         self.own.allow(node).is_err()
             && others.all(|(_, why)| matches!(why, Unavailable::Down(Outage::Unhealthy(_))))
-            && strands(self.state, node, needs, &self.claims.disrupted).is_none()
+            && strands(self.reader, node, needs, &self.claims.disrupted).is_none()
     }
 
     /// The node on which a step may begin, or why it may not.
@@ -254,10 +266,13 @@ impl<'a> DisruptionBudget<'a> {
         &mut self,
         planned: &'a OperationStep,
     ) -> Result<&'a NodeName, Obstacle<'a>> {
-        let (state, limits) = (self.state, &self.own.operation.plan.limits);
-        let node = state.node_of_step(planned)?;
-        let agent = state.trusted_agent(node).ok_or(Obstacle::NoAgent(node))?;
-        if !state.may_take_step(agent.session, node, planned) {
+        let (reader, limits) = (self.reader, &self.own.operation.plan.limits);
+        let node = reader.node_of_step(planned)?;
+        let agent = reader
+            .nodes()
+            .trusted_agent(node)
+            .ok_or(Obstacle::NoAgent(node))?;
+        if !reader.nodes().may_take_step(agent.session, node, planned) {
             return Err(Obstacle::ForeignAgent(node));
         }
         if !agent.commands.contains(&planned.run) {
@@ -273,8 +288,8 @@ impl<'a> DisruptionBudget<'a> {
         let mut others = self
             .others
             .iter()
-            .filter(|(_, it)| it.counted.contains(node));
-        if let Some((other, _)) = others.find(|(_, it)| it.allow(node).is_err()) {
+            .filter(|(_, account)| account.counted.contains(node));
+        if let Some((other, _)) = others.find(|(_, account)| account.allow(node).is_err()) {
             return Err(Obstacle::OtherBudget(*other));
         }
         let stays_in_office =
@@ -284,28 +299,29 @@ impl<'a> DisruptionBudget<'a> {
         }
         let disrupted = &self.claims.disrupted;
         // While another node is down, a lone contender may be the last of several.
-        let service = state.service_label(node);
-        let is_unrelated = |it: &&NodeName| {
-            let both = service.zip(state.service_label(it));
-            *it == node || both.is_some_and(|(ours, theirs)| ours != theirs)
+        let service = reader.operations.service_label(node);
+        let is_unrelated = |other: &&NodeName| {
+            let both = service.zip(reader.operations.service_label(other));
+            *other == node || both.is_some_and(|(ours, theirs)| ours != theirs)
         };
-        let is_alone = self.own.unavailable.keys().all(|it| *it == node)
+        let is_alone = self.own.unavailable.keys().all(|other| *other == node)
             && disrupted.iter().chain(&self.absent).all(is_unrelated);
         let needs = Needs {
             others: planned.after != StepCondition::Nothing || !is_alone,
             deposes: may_restart(planned),
         };
         if let StepCondition::Follows(name) = &planned.after
-            && state
-                .group(name)
-                .is_some_and(|it| cannot_hand_over(state, it, node))
+            && reader
+                .groups
+                .get(name)
+                .is_some_and(|group| cannot_hand_over(reader, group, node))
         {
             return Err(Obstacle::PollWouldBlock(name));
         }
         let stranded = self
             .stranded
             .entry((node, needs))
-            .or_insert_with(|| strands(state, node, needs, disrupted));
+            .or_insert_with(|| strands(reader, node, needs, disrupted));
         stranded.map_or(Ok(node), Err)
     }
 }
@@ -326,15 +342,15 @@ struct Needs {
 }
 
 /// Whether a node leads a group that it cannot hand over yet.
-fn cannot_hand_over(state: &State, group: &Group, node: &NodeName) -> bool {
+fn cannot_hand_over(reader: OperationReader<'_>, group: &Group, node: &NodeName) -> bool {
     group.holder().is_some()
-        && group.holder() == state.session_of(node)
-        && state.poll_would_wait(group)
+        && group.holder() == reader.sessions.session_of(node)
+        && reader.group_reader().poll_would_wait(group)
 }
 
 /// Whether a poll waits for a node's answer, or is about to. Steps keep clear of such a node, and
 /// `poll_would_wait` keeps handovers clear of steps.
-fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
+fn poll_needs(reader: OperationReader<'_>, group: &Group, node: &NodeName) -> bool {
     let is_due = matches!(
         group.phase,
         Phase::Draining | Phase::Revoking | Phase::Polling | Phase::Preparing
@@ -345,47 +361,51 @@ fn poll_needs(state: &State, group: &Group, node: &NodeName) -> bool {
         && group
             .history
             .last()
-            .is_some_and(|it| it.cause == Cause::Overdue && it.node.is_none());
-    let may_mend = is_stuck && (state.fails_health(node) || state.is_taken(node));
-    is_due && state.has_inferred_voters(group) && !may_mend || state.awaits_all_members(group.id)
+            .is_some_and(|past| past.cause == Cause::Overdue && past.node.is_none());
+    let is_down =
+        |facts: NodeFacts<'_>| facts.condition == Condition::Failing || facts.steps().is_taken;
+    let may_mend = is_stuck && is_down(reader.nodes().facts(node));
+    is_due && reader.group_reader().has_inferred_voters(group) && !may_mend
+        || reader.shards.awaits_all_members(group.id)
 }
 
 fn strands<'a>(
-    state: &'a State,
+    reader: OperationReader<'a>,
     node: &'a NodeName,
     needs: Needs,
     disrupted: &BTreeSet<&NodeName>,
 ) -> Option<Obstacle<'a>> {
-    let session = state.session_of(node);
-    let is_up = |name: &NodeName| !disrupted.contains(name) && state.can_stand_in(name);
+    let session = reader.sessions.session_of(node);
+
     // A member that is down may have the only other copy of a write, and a step may wipe it.
     let mut groups = (session.into_iter())
-        .flat_map(|it| state.groups_contended(it))
-        .chain(state.shards_with_member(node));
+        .flat_map(|id| reader.groups.contended_by(id))
+        .chain(reader.shard_reader().shards_with_member(node));
     groups.find_map(|group| {
-        if poll_needs(state, group, node) {
+        if poll_needs(reader, group, node) {
             return Some(Obstacle::PollIsDue(&group.key.name));
         }
-        if needs.deposes && cannot_hand_over(state, group, node) {
+        if needs.deposes && cannot_hand_over(reader, group, node) {
             return Some(Obstacle::PollWouldBlock(&group.key.name));
         }
         // Without a handover, the only copy of something may be restarted in place.
-        let shard = state.shard(&group.key.name);
-        if !needs.others && shard.map_or(group.contenders.len(), |it| it.replicas.len()) == 1 {
+        let shard = reader.shard_reader().shard(&group.key.name);
+        if !needs.others && shard.map_or(group.contenders.len(), |shard| shard.replicas.len()) == 1
+        {
             return None;
         }
-        let needed = state.others_needed(&group.key.name);
-        let able = group.contenders.iter().filter(|(id, it)| {
-            Some(**id) != session
-                && state.admit(group, **id, it).is_ok_and(|other| {
-                    let name = &other.spec.name;
-                    let cooldown = group.cooldown(name).filter(|_| group.holder() == session);
-                    is_up(name)
-                        && cooldown.is_none_or(|it| it.until <= state.cluster_time)
-                        && !state.is_outsider(group.id, name)
-                        && !state.is_flapping_in(group.id, name)
-                })
-        });
+        let needed = reader.shard_reader().others_needed(&group.key.name);
+        let others = group.contenders.keys().filter(|id| Some(**id) != session);
+        let able = others
+            .filter_map(|id| reader.group_reader().contender(group, *id))
+            .filter(|other| {
+                other.may(Purpose::CoverForStep)
+                    && !disrupted.contains(other.name())
+                    && (group.holder() != session || other.cooldown().is_none())
+                    && !reader
+                        .shards
+                        .is_flapping_in(reader.now, group.id, other.name())
+            });
         let able = able.take(needed).count();
         (able < needed).then_some(Obstacle::Strands {
             group: &group.key.name,
@@ -402,82 +422,45 @@ impl Operation {
     }
 }
 
-impl State {
+impl OperationStore {
+    fn service_label(&self, node: &NodeName) -> Option<&String> {
+        self.agents.known_on(node)?.labels.get(SERVICE_LABEL)
+    }
+
+    /// All nodes of the services that an operation's nodes belong to.
+    fn service_of<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a NodeName> {
+        let services = operation
+            .nodes()
+            .filter_map(|node| self.service_label(node));
+        let services: BTreeSet<_> = services.collect();
+        let all = self
+            .agents
+            .known()
+            .take(if services.is_empty() { 0 } else { usize::MAX });
+        all.filter(move |(_, known)| {
+            known
+                .labels
+                .get(SERVICE_LABEL)
+                .is_some_and(|value| services.contains(value))
+        })
+        .map(|(node, _)| node)
+    }
+}
+
+impl<'a> OperationReader<'a> {
     /// The node on which a step belongs.
-    pub(super) fn node_of_step<'a>(
-        &'a self,
+    pub(super) fn node_of_step(
+        &self,
         planned: &'a OperationStep,
     ) -> Result<&'a NodeName, Obstacle<'a>> {
         match &planned.on {
             StepPlace::Node(node) => Ok(node),
             StepPlace::Leader(name) => self
-                .group(name)
-                .filter(|it| matches!(it.phase, Phase::Active | Phase::Draining))
-                .and_then(|it| it.tenure.as_ref()?.node.as_ref())
+                .groups
+                .get(name)
+                .filter(|group| matches!(group.phase, Phase::Active | Phase::Draining))
+                .and_then(|group| group.tenure.as_ref()?.node.as_ref())
                 .ok_or(Obstacle::NoLeader(name)),
         }
-    }
-
-    /// Whether a step's command may take a node down, or has. A shard must not come to rely on that
-    /// node, since the step was admitted for the shards that it had then.
-    pub(crate) fn is_restarting(&self, node: &NodeName) -> bool {
-        self.running_operations().any(|(_, operation)| {
-            operation.steps.under_way().any(|(at, step)| {
-                step.node.as_ref() == Some(node)
-                    && (matches!(step.phase, StepPhase::Ordered { .. })
-                        || step.phase == StepPhase::Returning && self.has_old_session(node))
-                    && may_restart(operation.planned_at(at))
-            })
-        })
-    }
-
-    /// Whether a step that may restart a node is under way there, or may be tried again.
-    pub(crate) fn may_be_restarted(&self, node: &NodeName) -> bool {
-        self.is_restarting(node)
-            || self.running_operations().any(|(_, operation)| {
-                operation.steps.unsettled().any(|(at, step)| {
-                    step.node.as_ref() == Some(node) && may_restart(operation.planned_at(at))
-                })
-            })
-    }
-
-    /// Whether a step's command was ordered, and its node has not been seen back since.
-    fn keeps_node(&self, step: &Step) -> bool {
-        let has_failed = step.phase == StepPhase::Failed || step.record.had_failed;
-        let has_recovered =
-            |node| has_failed && !step.record.is_in_doubt && self.passes_health(node);
-        step.record.is_unsettled && step.node.as_ref().is_some_and(|it| !has_recovered(it))
-    }
-
-    /// Whether a step may keep a node from answering polls. Even a compaction can.
-    pub(crate) fn is_taken(&self, node: &NodeName) -> bool {
-        let mut steps = (self.running_operations()).flat_map(|(_, it)| it.steps.unsettled());
-        steps.any(|(_, it)| it.node.as_ref() == Some(node) && self.keeps_node(it))
-    }
-
-    fn service_label(&self, node: &NodeName) -> Option<&String> {
-        self.operations
-            .known_agents
-            .get(node)?
-            .labels
-            .get(SERVICE_LABEL)
-    }
-
-    /// All nodes of the services that an operation's nodes belong to.
-    fn service_of<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a NodeName> {
-        let known = &self.operations.known_agents;
-        let services = operation
-            .nodes()
-            .filter_map(|node| self.service_label(node));
-        let services: BTreeSet<_> = services.collect();
-        let all = known
-            .iter()
-            .take(if services.is_empty() { 0 } else { known.len() });
-        all.filter(move |(_, it)| {
-            it.labels
-                .get(SERVICE_LABEL)
-                .is_some_and(|it| services.contains(it))
-        })
-        .map(|(node, _)| node)
     }
 }

@@ -10,14 +10,13 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::actions::OperationAction;
-use crate::access::permissions::Needs;
+use crate::command::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
 use crate::level::Rule;
-use crate::plan::actions_taken;
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::operations::actions::OperationAction;
+use crate::operations::{OperationReader, OperationWriter};
+use crate::reply::{Outcome, moving};
 
 /// A command about operations. Positions are encoded: add variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +43,7 @@ pub enum OperationCommand {
         commands: BTreeSet<String>,
         /// The result of its health command.
         health: NodeHealth,
-        /// The [`State::service_start`] that the agent knew before that command began.
+        /// The [`crate::SessionStore::service_start`] that the agent knew before that command began.
         service_start: Revision,
         /// Rises with each offer of the session, so that a late one changes nothing.
         seq: u64,
@@ -170,50 +169,47 @@ impl Subcommand for OperationCommand {
             }
         }
     }
+}
 
-    fn effort(&self, state: &State) -> usize {
+impl OperationCommand {
+    /// Roughly how many steps and groups it reads or changes.
+    pub(crate) fn effort(&self, reader: OperationReader<'_>) -> usize {
         match self {
-            Self::Planned(actions) => actions.iter().map(|it| it.effort(state)).sum(),
+            Self::Planned(actions) => actions.iter().map(|action| action.effort(reader)).sum(),
             Self::Start(start) => start.0.steps().count(),
-            Self::Cancel(number) | Self::Exclude(number, _) => state.steering_effort(*number),
+            Self::Cancel(number) | Self::Exclude(number, _) => {
+                reader.operations.steering_effort(*number)
+            }
             Self::Forget(_) | Self::Offer { .. } | Self::EndStep { .. } => 1,
         }
     }
 
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+    /// Applies any command but `Offer`, which also claims a name.
+    pub(crate) fn apply(
+        &self,
+        writer: &mut OperationWriter<'_>,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+    ) -> Outcome {
         match self {
             Self::Planned(actions) => {
                 let taken = actions
                     .iter()
-                    .filter(|it| state.apply_operation_action(cx, it));
-                actions_taken(taken.count())
+                    .filter(|action| writer.apply_operation_action(cx, action));
+                moving(taken.count())
             }
-            Self::Start(start) => state.start_operation(cx, envelope, &start.0, &start.1),
-            Self::Cancel(number) => state.cancel_operation(cx, *number),
-            Self::Exclude(number, node) => state.exclude_node(cx, *number, node),
-            Self::Forget(node) => state.forget_agent(cx, node),
-            Self::Offer {
-                session,
-                node,
-                labels,
-                commands,
-                health,
-                service_start,
-                seq,
-            } => state.offer_steps(
-                cx,
-                &envelope.principal,
-                (*session, node),
-                (labels, commands),
-                (health, *service_start, *seq),
-            ),
+            Self::Start(start) => writer.start_operation(cx, envelope, &start.0, &start.1),
+            Self::Cancel(number) => writer.cancel_operation(cx, *number),
+            Self::Exclude(number, node) => writer.exclude_node(cx, *number, node),
+            Self::Forget(node) => writer.forget_agent(cx, node),
+            Self::Offer { .. } => unreachable!("`State::offer_steps` applies offers"),
             Self::EndStep {
                 session,
                 operation,
                 step,
                 attempt,
                 report,
-            } => state.end_step(
+            } => writer.end_step(
                 cx,
                 envelope,
                 *session,

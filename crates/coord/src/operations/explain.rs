@@ -1,31 +1,16 @@
 //! Tells people what steps wait for. Nothing here is stored.
 
-use std::fmt;
-
 use quorate_types::{ClusterTime, NodeName, OperationNumber, WallTime};
 
-use super::agents::Outage;
-use super::budget::{DisruptionBudget, Gate, Obstacle, Unavailable};
-use super::reports::INTERRUPTIONS_MAX;
-use super::scheduler::Hold;
-use super::{Step, StepPhase};
+use super::budget::Obstacle;
+use crate::nodes::Outage;
+use crate::operations::budget::{DisruptionBudget, Gate, Unavailable};
+use crate::operations::reports::INTERRUPTIONS_MAX;
+use crate::operations::scheduler::Hold;
+use crate::operations::{OperationReader, Step, StepPhase};
 use crate::reply::excerpt;
-use crate::state::State;
 
-impl fmt::Display for Outage<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoAgent => f.write_str("its agent is away"),
-            Self::Unhealthy(problem) => write!(f, "its health command fails: {problem}"),
-            Self::NotChecked => {
-                f.write_str("its health command has not run since its service started")
-            }
-            Self::NoSession => f.write_str("its service has no session"),
-        }
-    }
-}
-
-impl State {
+impl OperationReader<'_> {
     /// What each step of an operation waits for or has left behind, given the current times.
     #[must_use]
     pub fn steps_wait_for(
@@ -33,16 +18,16 @@ impl State {
         number: OperationNumber,
         (now, wall): (ClusterTime, WallTime),
     ) -> Vec<Option<String>> {
-        let Some(operation) = self.operations.operations.get(&number) else {
+        let Some(operation) = self.operations.by_number.get(&number) else {
             return Vec::new();
         };
-        let mut budget = DisruptionBudget::new(self, number, Gate::Begin);
+        let mut budget = DisruptionBudget::new(*self, number, Gate::Begin);
         let mut order_budget = None;
         let (stage, _) = operation.current_stage();
         let steps = operation.plan.steps().zip(&operation.steps).enumerate();
         let waits = steps.map(|(at, (planned, step))| match step.phase {
             StepPhase::Clearing => {
-                let budget = order_budget.get_or_insert_with(|| DisruptionBudget::new(self, number, Gate::Order));
+                let budget = order_budget.get_or_insert_with(|| DisruptionBudget::new(*self, number, Gate::Order));
                 let is_done = |node| self.has_handed_over(&planned.after, node);
                 Some(match budget.admit(planned) {
                     Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget),
@@ -78,9 +63,12 @@ impl State {
     }
 
     fn explain_handover(&self, step: &Step) -> String {
-        let session = step.node.as_ref().and_then(|it| self.session_of(it));
-        let mut held = session.into_iter().flat_map(|it| self.groups_held(it));
-        match held.find(|it| self.awaits_healthy_successor(it)) {
+        let session = step
+            .node
+            .as_ref()
+            .and_then(|node| self.sessions.session_of(node));
+        let mut held = session.into_iter().flat_map(|id| self.groups.held_by(id));
+        match held.find(|group| self.group_reader().awaits_healthy_successor(group)) {
             Some(group) => format!(
                 "no other node of {:?} is known to be healthy",
                 group.key.name.as_str()
@@ -90,13 +78,16 @@ impl State {
     }
 
     fn explain_return(&self, step: &Step) -> String {
-        let outage = step.node.as_ref().and_then(|it| self.outage_of(it));
+        let outage = step
+            .node
+            .as_ref()
+            .and_then(|node| self.nodes().outage_of(node));
         match outage {
             Some(outage) => format!("its node is to come back: {outage}"),
             None if step
                 .node
                 .as_ref()
-                .is_some_and(|it| self.is_opening_copies(it)) =>
+                .is_some_and(|node| self.shard_reader().is_opening_copies(node)) =>
             {
                 "its node is to come back: it has not opened all its replicas".into()
             }

@@ -12,9 +12,11 @@ use quorate_types::{
 
 use crate::command::validate;
 use crate::context::Context;
-use crate::operations::{Operation, Step, StepPhase};
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::groups::eligibility::Purpose;
+use crate::operations::{
+    Operation, OperationReader, OperationStore, OperationWriter, Step, StepPhase,
+};
+use crate::reply::{Outcome, Rejection, done};
 
 /// How often a step may change by one entry.
 const CHANGES_MAX: usize = 8;
@@ -55,40 +57,40 @@ impl Operation {
     }
 }
 
-impl State {
-    /// Carries on all operations. Whether anything changed: then leaderships may have to be settled.
-    pub(crate) fn drive_operations(&mut self, cx: &mut Context<'_>) -> bool {
-        let has_events = cx.events.len() > cx.notes.events_begun();
-        let has_news = cx.drives || cx.changed || has_events;
-        cx.drives = false;
-        if !has_news || self.operations.is_idle() {
-            return false;
-        }
-        let under_way = self.operations().filter(|(_, it)| !it.is_over);
-        let numbers: Vec<_> = under_way.map(|(number, _)| number).collect();
-        let mut has_changed = false;
-        for number in numbers {
-            // Far more than one entry can cause.
-            for _ in 0..CHANGES_MAX * (self.operation(number).steps.len() + 1) {
-                let Some(next) = self.next_of(number) else {
-                    break;
-                };
-                self.carry_on(cx, number, next);
-                has_changed = true;
-            }
-        }
-        has_changed
-    }
-
+impl OperationStore {
     fn operation(&self, number: OperationNumber) -> &Operation {
-        self.operations
-            .operations
-            .get(&number)
-            .expect("it is under way")
+        self.by_number.get(&number).expect("it is under way")
     }
 
-    fn next_of(&self, number: OperationNumber) -> Option<Next> {
+    fn room(&self, number: OperationNumber) -> Room<'_> {
         let operation = self.operation(number);
+        let mut busy = BTreeMap::new();
+        for (number, found) in self.iter().filter(|(_, it)| !it.is_over) {
+            let under_way = found.steps.iter().filter(|step| step.is_under_way());
+            busy.extend(under_way.filter_map(|step| Some((step.node.as_ref()?, number))));
+        }
+        // Nodes that are away count, so that the next is not taken before the last is back.
+        let planned = operation.planned().zip(&operation.steps);
+        let away = planned.filter_map(|((_, it), step)| {
+            let StepPlace::Node(name) = &it.on else {
+                return None;
+            };
+            let is_here = self.agents.present_on(name).is_some();
+            (step.phase != StepPhase::Skipped && !is_here).then_some(name)
+        });
+        let own = busy.iter().filter(|(_, by)| **by == number);
+        let taken = away.chain(own.map(|(node, _)| *node)).collect();
+        Room {
+            operation,
+            busy,
+            taken,
+        }
+    }
+}
+
+impl OperationReader<'_> {
+    fn next_of(&self, number: OperationNumber) -> Option<Next> {
+        let operation = self.operations.operation(number);
         if operation.is_over {
             return None;
         }
@@ -100,7 +102,7 @@ impl State {
                 }
                 StepPhase::Ordered { session, .. } => {
                     // A revoked agent may work until its session is over.
-                    let is_served = self.session(session).is_some()
+                    let is_served = self.sessions.get(session).is_some()
                         && self.place_of(planned).as_ref() == step.node.as_ref();
                     if !is_served {
                         return Some(Next::Again(at));
@@ -147,7 +149,7 @@ impl State {
         if operation.undoes {
             in_stage.reverse();
         }
-        let room = self.room(number);
+        let room = self.operations.room(number);
         in_stage.into_iter().find_map(|(at, (_, (_, planned)))| {
             let node = self.may_begin(&room, planned)?;
             Some(Next::Clear(at, node))
@@ -159,7 +161,7 @@ impl State {
         match &planned.on {
             StepPlace::Node(node) => Some(node.clone()),
             StepPlace::Leader(group) => {
-                let group = self.group(group)?;
+                let group = self.groups.get(group)?;
                 let leads = matches!(group.phase, Phase::Active | Phase::Draining);
                 group.tenure.as_ref().filter(|_| leads)?.node.clone()
             }
@@ -167,7 +169,7 @@ impl State {
     }
 
     fn is_live(&self, step: &Step) -> bool {
-        let node = step.node.as_ref().and_then(|name| self.node(name));
+        let node = step.node.as_ref().and_then(|name| self.sessions.node(name));
         node.is_some_and(|node| node.session.is_some())
     }
 
@@ -176,36 +178,17 @@ impl State {
         let Some(name) = &step.node else { return false };
         match &planned.after {
             StepCondition::Nothing => true,
-            StepCondition::Drained => self.node(name).is_none_or(|node| node.load.tenures == 0),
+            StepCondition::Drained => self
+                .sessions
+                .node(name)
+                .is_none_or(|node| node.load.tenures == 0),
             StepCondition::Follows(group) => {
-                let tenure = self.group(group).and_then(|group| group.tenure.as_ref());
+                let tenure = self
+                    .groups
+                    .get(group)
+                    .and_then(|group| group.tenure.as_ref());
                 tenure.is_none_or(|tenure| tenure.node.as_ref() != Some(name))
             }
-        }
-    }
-
-    fn room(&self, number: OperationNumber) -> Room<'_> {
-        let operation = self.operation(number);
-        let mut busy = BTreeMap::new();
-        for (number, found) in self.operations().filter(|(_, it)| !it.is_over) {
-            let under_way = found.steps.iter().filter(|step| step.is_under_way());
-            busy.extend(under_way.filter_map(|step| Some((step.node.as_ref()?, number))));
-        }
-        // Nodes that are away count, so that the next is not taken before the last is back.
-        let planned = operation.planned().zip(&operation.steps);
-        let away = planned.filter_map(|((_, it), step)| {
-            let StepPlace::Node(name) = &it.on else {
-                return None;
-            };
-            let is_here = self.operations.agents.contains_key(name);
-            (step.phase != StepPhase::Skipped && !is_here).then_some(name)
-        });
-        let own = busy.iter().filter(|(_, by)| **by == number);
-        let taken = away.chain(own.map(|(node, _)| *node)).collect();
-        Room {
-            operation,
-            busy,
-            taken,
         }
     }
 
@@ -213,9 +196,9 @@ impl State {
     fn may_begin(&self, room: &Room<'_>, planned: &OperationStep) -> Option<NodeName> {
         let limits = &room.operation.plan.limits;
         let node = self.place_of(planned)?;
-        let agent = self.operations.agents.get(&node)?;
+        let agent = self.operations.agents.present_on(&node)?;
         let taken = &room.taken;
-        if self.session(agent.session)?.revoked
+        if self.sessions.get(agent.session)?.revoked
             || !agent.commands.contains(&planned.run)
             || room.busy.contains_key(&node)
             || taken.len() >= limits.at_once as usize
@@ -238,15 +221,42 @@ impl State {
 
     /// Whether a group would have too few others who can lead it without this node.
     fn is_needed(&self, node: &NodeName) -> bool {
-        let Some(session) = self.node(node).and_then(|it| it.session) else {
+        let Some(session) = self.sessions.node(node).and_then(|it| it.session) else {
             return false;
         };
-        self.groups_contended(session).any(|group| {
-            let others = group.contenders.iter().filter(|(id, _)| **id != session);
-            let able = others.filter(|(id, it)| self.admit(group, **id, it).is_ok());
-            let needed = self.others_needed(&group.key.name);
+        self.groups.contended_by(session).any(|group| {
+            let others = group.contenders.keys().filter(|id| **id != session);
+            let others = others.filter_map(|id| self.group_reader().contender(group, *id));
+            let able = others.filter(|facts| facts.may(Purpose::Stand));
+            let needed = self.shard_reader().others_needed(&group.key.name);
             able.take(needed).count() < needed
         })
+    }
+}
+
+impl OperationWriter<'_> {
+    /// Carries on all operations. Whether anything changed: then leaderships may have to be settled.
+    pub(crate) fn drive_operations(&mut self, cx: &mut Context<'_>) -> bool {
+        let has_events = cx.events.len() > cx.notes.events_begun;
+        let has_news = cx.drives || cx.changed || has_events;
+        cx.drives = false;
+        if !has_news || self.operations.is_idle() {
+            return false;
+        }
+        let under_way = self.operations.iter().filter(|(_, it)| !it.is_over);
+        let numbers: Vec<_> = under_way.map(|(number, _)| number).collect();
+        let mut has_changed = false;
+        for number in numbers {
+            // Far more than one entry can cause.
+            for _ in 0..CHANGES_MAX * (self.operations.operation(number).steps.len() + 1) {
+                let Some(next) = self.reader().next_of(number) else {
+                    break;
+                };
+                self.carry_on(cx, number, next);
+                has_changed = true;
+            }
+        }
+        has_changed
     }
 
     fn carry_on(&mut self, cx: &mut Context<'_>, number: OperationNumber, next: Next) {
@@ -254,9 +264,12 @@ impl State {
         match next {
             Next::Clear(at, node) => self.clear(cx, number, at, &node),
             Next::Order(at) => {
-                let (undoes, token) = (self.operation(number).undoes, self.revision_next());
-                let node = self.operation(number).steps[at].node.clone();
-                let agent = node.and_then(|node| self.operations.agents.get(&node));
+                let (undoes, token) = (
+                    self.operations.operation(number).undoes,
+                    self.now.revision_next(),
+                );
+                let node = self.operations.operation(number).steps[at].node.clone();
+                let agent = node.and_then(|node| self.operations.agents.present_on(&node));
                 let session = agent.map(|agent| agent.session);
                 let mut step = self.step_mut(number, at);
                 match session {
@@ -290,12 +303,12 @@ impl State {
 
     /// Has a node hand over what it must before a step.
     fn clear(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize, node: &NodeName) {
-        let operation = Arc::clone(&self.operations.operations[&number]);
+        let operation = Arc::clone(&self.operations.by_number[&number]);
         let (_, planned) = operation.planned().nth(at).expect("a step of the plan");
-        let found = self.node(node);
+        let found = self.sessions.node(node);
         let is_live = found.is_some_and(|node| node.session.is_some());
         let is_open = found.is_some_and(|node| node.admission == NodeAdmission::Open);
-        let label = self.limit_label(&operation.plan, node).cloned();
+        let label = self.reader().limit_label(&operation.plan, node).cloned();
         let mut step = self.step_mut(number, at);
         step.label = label;
         step.phase = StepPhase::Clearing;
@@ -310,22 +323,29 @@ impl State {
             StepCondition::Drained => {
                 if is_live && is_open {
                     self.step_mut(number, at).drained = true;
-                    let drained = self.admit_node(cx, node, NodeAdmission::Draining);
+                    let drained = self
+                        .group_writer()
+                        .admit_node(cx, node, NodeAdmission::Draining);
                     drained.expect("a live node can be drained");
                 }
             }
             StepCondition::Follows(group) => {
-                let leads = self.group(group).and_then(|group| group.tenure.as_ref());
+                let leads = self
+                    .groups
+                    .get(group)
+                    .and_then(|group| group.tenure.as_ref());
                 if leads.is_some_and(|tenure| tenure.node.as_ref() == Some(node)) {
                     // A group that cannot move now keeps the step waiting.
-                    let _ = self.transfer(cx, group, None, TransferMode::Handover);
+                    let _ = self
+                        .group_writer()
+                        .transfer(cx, group, None, TransferMode::Handover);
                 }
             }
         }
     }
 }
 
-impl State {
+impl OperationWriter<'_> {
     pub(super) fn steer_at_level2(
         &mut self,
         cx: &mut Context<'_>,
@@ -334,7 +354,7 @@ impl State {
         order: OperationOrder,
     ) -> Outcome {
         let mut cleared = Vec::new();
-        let paused = self.text(Message::PausedBy { user: by.clone() });
+        let paused = self.now.text(Message::PausedBy { user: by.clone() });
         let operation = self.operation_mut(number)?;
         match order {
             OperationOrder::Pause => operation.paused = Some(paused),
@@ -400,6 +420,6 @@ impl State {
             self.reopen(cx, &node);
         }
         self.touch_operations(cx);
-        Self::done()
+        done()
     }
 }

@@ -9,13 +9,16 @@ use quorate_types::{
     OperationPlan, OperationStep, Revision, StepCondition, StepPlace,
 };
 
-use super::progress::OperationProgress;
-use super::{OPERATIONS_MAX, OVER_MAX, Operation, STEPS_MAX, Step, StepPhase, WORDS_MAX};
+use super::{OVER_MAX, WORDS_MAX};
 use crate::command::{Envelope, validate};
 use crate::context::Context;
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::operations::progress::OperationProgress;
+use crate::operations::{
+    OPERATIONS_MAX, Operation, OperationReader, OperationStore, OperationWriter, STEPS_MAX, Step,
+    StepPhase,
+};
+use crate::reply::{Outcome, Rejection, Reply, done};
 
 const CANARIES_MAX: u32 = 100;
 /// The title is copied into the record for each step, and a stage's name into each step's view.
@@ -92,7 +95,7 @@ fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
 fn check_stages(plan: &OperationPlan) -> Result<(), Rejection> {
     validate::at_most(Quantity::Stages, plan.stages.len(), STEPS_MAX)?;
     validate::at_most(Quantity::TitleSize, plan.title.len(), TITLE_BYTES_MAX)?;
-    let longest = plan.stages.iter().map(|it| it.name.len()).max();
+    let longest = plan.stages.iter().map(|stage| stage.name.len()).max();
     validate::at_most(
         Quantity::StageNameSize,
         longest.unwrap_or(0),
@@ -100,7 +103,77 @@ fn check_stages(plan: &OperationPlan) -> Result<(), Rejection> {
     )
 }
 
-impl State {
+impl OperationStore {
+    /// How many steps an order about an operation may change.
+    pub(crate) fn steering_effort(&self, number: OperationNumber) -> usize {
+        self.by_number
+            .get(&number)
+            .map_or(1, |operation| operation.steps.len())
+    }
+}
+
+impl OperationReader<'_> {
+    /// The nodes with agents that contend in groups on whose leaders a plan has steps.
+    fn possible_leaders(&self, plan: &OperationPlan) -> BTreeSet<NodeName> {
+        let groups = plan.steps().filter_map(|step| match &step.on {
+            StepPlace::Leader(name) => self.groups.get(name),
+            StepPlace::Node(_) => None,
+        });
+        let sessions: BTreeSet<_> = groups.flat_map(|group| group.contenders.keys()).collect();
+        let nodes = sessions
+            .into_iter()
+            .filter_map(|id| self.sessions.get(*id)?.node.clone());
+        nodes
+            .filter(|node| self.operations.agents.knows(node))
+            .collect()
+    }
+
+    /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
+    /// was made, and shards cannot split or merge once it runs.
+    fn check_groups_of(&self, operation: &Operation) -> Result<(), Rejection> {
+        let refuse = |why| Err(cannot(self.operations.last.next(), why));
+        // Such a step would chase the leadership from node to node.
+        let contradicts = |step: &OperationStep| match (&step.on, &step.after) {
+            (StepPlace::Leader(_), StepCondition::Drained) => true,
+            (StepPlace::Leader(led), StepCondition::Follows(followed)) => led == followed,
+            _ => false,
+        };
+        if let Some(step) = operation.plan.steps().position(contradicts) {
+            return refuse(Message::StepContradicts { step });
+        }
+        let resharding = self.shard_reader().resharding();
+        if let Some(group) = operation
+            .groups
+            .iter()
+            .find(|name| resharding.contains(name))
+        {
+            return refuse(Message::GroupReshards {
+                group: group.clone(),
+            });
+        }
+        let Some(prefix) = &operation.progress.pacing.covers else {
+            return Ok(());
+        };
+        let names = self.groups.with_prefix(prefix).map(|group| &group.key.name);
+        let mut missed = names.filter(|name| !operation.groups.contains(*name));
+        let mut gone = operation
+            .groups
+            .iter()
+            .filter(|name| self.groups.get(name).is_none());
+        match missed.next().or_else(|| gone.next()) {
+            Some(group) => refuse(Message::PlanOutdated {
+                group: group.clone(),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    fn is_down(&self, node: &NodeName) -> bool {
+        self.nodes().outage_of(node).is_some() || self.nodes().is_unheard(node)
+    }
+}
+
+impl OperationWriter<'_> {
     pub(crate) fn start_operation(
         &mut self,
         cx: &mut Context<'_>,
@@ -110,15 +183,19 @@ impl State {
     ) -> Outcome {
         check_plan(plan)?;
         check_pacing(pacing)?;
-        if self.has(Rule::SizeLimits) {
+        if self.now.has(Rule::SizeLimits) {
             check_stages(plan)?;
         }
-        let under_way = self.operations().filter(|(_, it)| !it.is_over).count();
+        let under_way = self
+            .operations
+            .iter()
+            .filter(|(_, operation)| !operation.is_over)
+            .count();
         validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
         let steps = plan.steps().map(|planned| {
             let mut step = Step::new();
             if let StepPlace::Node(node) = &planned.on {
-                step.label = self.limit_label(plan, node).cloned();
+                step.label = self.reader().limit_label(plan, node).cloned();
             }
             step
         });
@@ -138,76 +215,29 @@ impl State {
             is_over: false,
         };
         operation.index_places();
-        if self.has(Rule::OperationsExcludeResharding) {
-            self.check_groups_of(&operation)?;
-            operation.progress.leaders = self.possible_leaders(plan);
+        if self.now.has(Rule::OperationsExcludeResharding) {
+            self.reader().check_groups_of(&operation)?;
+            operation.progress.leaders = self.reader().possible_leaders(plan);
         }
         self.note_clocks(envelope);
-        let (now, store) = (self.cluster_time, Arc::make_mut(&mut self.operations));
+        let (now, store) = (self.now.time, Arc::make_mut(self.operations));
         store.last = store.last.next();
         let number = store.last;
-        store.operations.insert(number, Arc::new(operation));
+        store.by_number.insert(number, Arc::new(operation));
         // Budgets still count the nodes whose commands are being stopped.
-        let has_stopped = |it: &Operation| it.progress.stopping.values().all(|at| *at <= now);
-        let over = (store.operations.iter()).filter(|(_, it)| it.is_over && has_stopped(it));
+        let has_stopped =
+            |operation: &Operation| operation.progress.stopping.values().all(|at| *at <= now);
+        let over = (store.by_number.iter())
+            .filter(|(_, operation)| operation.is_over && has_stopped(operation));
         let over: Vec<_> = over.map(|(number, _)| *number).collect();
         for old in over.iter().rev().skip(OVER_MAX) {
-            store.operations.remove(old);
+            store.by_number.remove(old);
         }
         self.note_advance(cx, number);
         Ok(Reply::OperationStarted {
             revision: Revision::ZERO,
             number,
         })
-    }
-
-    /// The nodes with agents that contend in groups on whose leaders a plan has steps.
-    fn possible_leaders(&self, plan: &OperationPlan) -> BTreeSet<NodeName> {
-        let groups = plan.steps().filter_map(|step| match &step.on {
-            StepPlace::Leader(name) => self.group(name),
-            StepPlace::Node(_) => None,
-        });
-        let sessions: BTreeSet<_> = groups.flat_map(|it| it.contenders.keys()).collect();
-        let nodes = sessions
-            .into_iter()
-            .filter_map(|it| self.session(*it)?.node.clone());
-        nodes.filter(|it| self.knows_agent(it)).collect()
-    }
-
-    /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
-    /// was made, and shards cannot split or merge once it runs.
-    fn check_groups_of(&self, operation: &Operation) -> Result<(), Rejection> {
-        let refuse = |why| Err(cannot(self.operations.last.next(), why));
-        // Such a step would chase the leadership from node to node.
-        let contradicts = |step: &OperationStep| match (&step.on, &step.after) {
-            (StepPlace::Leader(_), StepCondition::Drained) => true,
-            (StepPlace::Leader(led), StepCondition::Follows(followed)) => led == followed,
-            _ => false,
-        };
-        if let Some(step) = operation.plan.steps().position(contradicts) {
-            return refuse(Message::StepContradicts { step });
-        }
-        let resharding = self.resharding();
-        if let Some(group) = operation.groups.iter().find(|it| resharding.contains(it)) {
-            return refuse(Message::GroupReshards {
-                group: group.clone(),
-            });
-        }
-        let Some(prefix) = &operation.progress.pacing.covers else {
-            return Ok(());
-        };
-        let names = self.groups_with_prefix(prefix).map(|it| &it.key.name);
-        let mut missed = names.filter(|it| !operation.groups.contains(*it));
-        let mut gone = operation
-            .groups
-            .iter()
-            .filter(|it| self.group(it).is_none());
-        match missed.next().or_else(|| gone.next()) {
-            Some(group) => refuse(Message::PlanOutdated {
-                group: group.clone(),
-            }),
-            None => Ok(()),
-        }
     }
 
     pub(crate) fn steer_operation(
@@ -217,14 +247,14 @@ impl State {
         number: OperationNumber,
         order: OperationOrder,
     ) -> Outcome {
-        if !self.has(Rule::Planners) {
+        if !self.now.has(Rule::Planners) {
             return self.steer_at_level2(cx, &envelope.principal, number, order);
         }
-        let paused = self.text(Message::PausedBy {
+        let paused = self.now.text(Message::PausedBy {
             user: envelope.principal.clone(),
         });
         let steps = self.operation_mut(number)?.progress.pacing.canary;
-        let after_canary = self.text(Message::CanaryDone { steps });
+        let after_canary = self.now.text(Message::CanaryDone { steps });
         let operation = self.operation_mut(number)?;
         let keeps_pause = match order {
             OperationOrder::Skip(_) | OperationOrder::Pause => operation.progress.is_held,
@@ -262,11 +292,7 @@ impl State {
         }
         self.note_clocks(envelope);
         self.note_advance(cx, number);
-        Self::done()
-    }
-
-    fn is_down(&self, node: &NodeName) -> bool {
-        self.outage_of(node).is_some() || self.is_unheard(node)
+        done()
     }
 
     /// Leaves out a step. If its node is down, the operator has decided to go on without the node.
@@ -276,12 +302,12 @@ impl State {
         number: OperationNumber,
         at: u32,
     ) -> Result<(), Rejection> {
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
         let step = &operation.steps[at as usize];
         let down = match &operation.planned_at(at as usize).on {
             // A session that is only in doubt, as each is after a step, is no outage.
-            StepPlace::Node(node) => self.outage_of(node).map(|_| node.clone()),
+            StepPlace::Node(node) => self.reader().nodes().outage_of(node).map(|_| node.clone()),
             StepPlace::Leader(_) => None,
         };
         if matches!(step.phase, StepPhase::Ordered { .. }) || step.is_over() && down.is_none() {
@@ -299,7 +325,7 @@ impl State {
         cx: &mut Context<'_>,
         number: OperationNumber,
     ) -> Result<(), Rejection> {
-        let operation = Arc::clone(&self.operations.operations[&number]);
+        let operation = Arc::clone(&self.operations.by_number[&number]);
         let planned = operation.planned().zip(&operation.steps);
         let begun = planned.filter(|(_, step)| step.attempt > 0);
         let mut stages = begun.map(|((stage, _), _)| &operation.plan.stages[stage]);
@@ -309,14 +335,15 @@ impl State {
         }
         for (at, step) in operation.steps.under_way() {
             if matches!(step.phase, StepPhase::Ordered { .. } | StepPhase::Returning) {
-                self.note_step(cx, number, at, StepEnd::Interrupted);
+                self.operations
+                    .note_step(cx, number, at, StepEnd::Interrupted);
             }
         }
         self.operation_mut(number)?.undoes = true;
         for (at, step) in operation.steps.iter().enumerate() {
             // A step on a leader is undone by whoever leads then.
             let is_lost = matches!(&operation.planned_at(at).on, StepPlace::Node(node)
-                if operation.progress.excluded.contains(node) && self.is_down(node));
+                if operation.progress.excluded.contains(node) && self.reader().is_down(node));
             if step.attempt == 0 || is_lost {
                 self.close_step(cx, number, at, StepPhase::Skipped);
                 continue;
@@ -350,7 +377,7 @@ impl State {
             }
         }
         self.note_advance(cx, number);
-        Self::done()
+        done()
     }
 
     /// A cancelled operation gives no more orders.
@@ -361,7 +388,7 @@ impl State {
         at: usize,
     ) {
         use StepPhase::{Clearing, Failed, Waiting};
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         if operation.progress.is_cancelled
             && matches!(operation.steps[at].phase, Waiting | Clearing | Failed)
         {
@@ -376,7 +403,7 @@ impl State {
         number: OperationNumber,
         node: &NodeName,
     ) -> Outcome {
-        let is_known = self.knows_agent(node);
+        let is_known = self.operations.agents.knows(node);
         let operation = self.operation_mut(number)?;
         check_not_restored(number, operation)?;
         let steps = operation.by_node.get(node).cloned();
@@ -396,14 +423,6 @@ impl State {
             self.close_step(cx, number, at, StepPhase::Skipped);
         }
         self.note_advance(cx, number);
-        Self::done()
-    }
-
-    /// How many steps an order about an operation may change.
-    pub(crate) fn steering_effort(&self, number: OperationNumber) -> usize {
-        self.operations
-            .operations
-            .get(&number)
-            .map_or(1, |it| it.steps.len())
+        done()
     }
 }

@@ -10,13 +10,11 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::agents::KnownAgent;
-use super::liveness::Doubt;
-use super::{OperationStore, StepPhase};
 use crate::command::Envelope;
 use crate::context::Context;
 use crate::level::Rule;
-use crate::state::State;
+use crate::nodes::agents;
+use crate::operations::{OperationReader, OperationStore, OperationWriter, StepPhase};
 
 /// The history of one step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,22 +74,20 @@ pub struct OperationProgress {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Level3Part {
     operations: Vec<(OperationProgress, Vec<StepRecord>)>,
-    known_agents: Vec<(NodeName, KnownAgent)>,
-    doubts: Vec<(NodeName, Doubt)>,
+    agents: agents::Level3Part,
     clocks: (ClusterTime, WallTime),
     barred: Vec<(NodeName, GroupName)>,
 }
 
 impl OperationStore {
     pub(crate) fn level3_part(&self) -> Level3Part {
-        let operations = self.operations.values().map(|operation| {
+        let operations = self.by_number.values().map(|operation| {
             let records = operation.steps.iter().map(|step| step.record.clone());
             (operation.progress.clone(), records.collect())
         });
         Level3Part {
             operations: operations.collect(),
-            known_agents: self.known_agents.clone().into_iter().collect(),
-            doubts: self.doubts.clone().into_iter().collect(),
+            agents: self.agents.level3_part(),
             clocks: self.clocks,
             barred: self.barred.clone().into_iter().collect(),
         }
@@ -99,10 +95,14 @@ impl OperationStore {
 
     pub(crate) fn load_level3_part(&mut self, part: Level3Part) -> Result<(), &'static str> {
         let stored = part.operations.iter().map(|(_, records)| records.len());
-        if !stored.eq(self.operations.values().map(|it| it.steps.len())) {
+        if !stored.eq(self
+            .by_number
+            .values()
+            .map(|operation| operation.steps.len()))
+        {
             return Err("the records of steps do not match the operations");
         }
-        for (operation, (progress, records)) in self.operations.values_mut().zip(part.operations) {
+        for (operation, (progress, records)) in self.by_number.values_mut().zip(part.operations) {
             if progress.canaries.last() >= Some(&(records.len() as u32)) {
                 return Err("a canary is no step");
             }
@@ -112,26 +112,35 @@ impl OperationStore {
                 operation.steps.edit(at).record = record;
             }
         }
-        self.known_agents = part.known_agents.into_iter().collect();
-        self.doubts = part.doubts.into_iter().collect();
+        self.agents.load_level3_part(part.agents);
         self.clocks = part.clocks;
         self.barred = part.barred.into_iter().collect();
         Ok(())
     }
 }
 
-impl State {
+impl OperationReader<'_> {
+    pub(super) fn estimated_wall(&self) -> Option<WallTime> {
+        let (then, wall) = self.operations.clocks;
+        let since_ms = self.now.time.ms_since(then);
+        (wall > WallTime::default()).then(|| WallTime(wall.0.saturating_add(since_ms)))
+    }
+}
+
+impl OperationWriter<'_> {
     /// Takes over the operations and agents of level 2, once, when the level rises.
     pub(crate) fn adopt_operations(&mut self, cx: &mut Context<'_>) {
-        for (node, agent) in &self.operations.agents.clone() {
-            self.remember_agent(node, agent, (NodeHealth::Unchecked, Revision::ZERO), 0);
+        for (node, agent) in self.operations.agents.clone().present() {
+            self.agents_mut()
+                .remember(node, agent, (NodeHealth::Unchecked, Revision::ZERO), 0);
         }
         let running: Vec<_> = self
-            .running_operations()
+            .operations
+            .running()
             .map(|(number, _)| number)
             .collect();
         for number in running {
-            let operation = Arc::clone(&self.operations.operations[&number]);
+            let operation = Arc::clone(&self.operations.by_number[&number]);
             for (at, (step, planned)) in operation
                 .steps
                 .iter()
@@ -148,7 +157,7 @@ impl State {
                 {
                     continue;
                 }
-                let now = self.cluster_time;
+                let now = self.now.time;
                 if let Some(node) = &step.node {
                     self.doubt_sessions(node, now);
                 }
@@ -166,21 +175,15 @@ impl State {
 
     /// The leader's own entries have no wall time, so times of steps are derived from this one.
     pub(super) fn note_clocks(&mut self, envelope: &Envelope) {
-        if self.has(Rule::StepRecords) && envelope.wall > WallTime::default() {
-            Arc::make_mut(&mut self.operations).clocks = (self.cluster_time, envelope.wall);
+        if self.now.has(Rule::StepRecords) && envelope.wall > WallTime::default() {
+            Arc::make_mut(self.operations).clocks = (self.now.time, envelope.wall);
         }
-    }
-
-    pub(super) fn estimated_wall(&self) -> Option<WallTime> {
-        let (then, wall) = self.operations.clocks;
-        let since_ms = self.cluster_time.ms_since(then);
-        (wall > WallTime::default()).then(|| WallTime(wall.0.saturating_add(since_ms)))
     }
 
     /// Restarts the operation's deadline, and wakes its agents.
     pub(super) fn note_advance(&mut self, cx: &mut Context<'_>, number: OperationNumber) {
-        let now = self.cluster_time;
-        if self.has(Rule::StepRecords)
+        let now = self.now.time;
+        if self.now.has(Rule::StepRecords)
             && let Ok(operation) = self.operation_mut(number)
         {
             operation.progress.advanced_at = now;

@@ -7,14 +7,13 @@ use quorate_types::{
     StepReport, StepResult,
 };
 
-use super::budget::may_restart;
-use super::progress::StepRecord;
-use super::{Operation, StepPhase};
 use crate::command::Envelope;
 use crate::context::Context;
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::operations::budget::may_restart;
+use crate::operations::progress::StepRecord;
+use crate::operations::{Operation, OperationReader, OperationStore, OperationWriter, StepPhase};
+use crate::reply::{Outcome, Rejection, done};
 
 /// Most bytes that are kept of each text from an agent.
 const TEXT_BYTES_MAX: usize = 512;
@@ -34,37 +33,36 @@ fn tail(text: &str) -> String {
     text[text.ceil_char_boundary(text.len().saturating_sub(TEXT_BYTES_MAX))..].to_owned()
 }
 
-impl State {
+impl OperationStore {
     /// What a session's agent is to do, with each step's history.
     pub fn orders_with_records(
         &self,
         session: SessionId,
     ) -> impl Iterator<Item = (StepOrder, &StepRecord)> {
-        self.running_operations()
-            .flat_map(move |(number, operation)| {
-                operation.steps.under_way().filter_map(move |(at, step)| {
-                    let StepPhase::Ordered {
-                        session: by,
-                        token,
-                        undoes,
-                    } = step.phase
-                    else {
-                        return None;
-                    };
-                    let planned = (by == session).then(|| operation.planned_at(at))?;
-                    let order = StepOrder {
-                        operation: number,
-                        step: u32::try_from(at).expect("at most STEPS_MAX"),
-                        attempt: step.attempt,
-                        token,
-                        run: planned.run.clone(),
-                        arguments: planned.arguments.clone(),
-                        undoes,
-                        is_repeated: step.attempt > 1,
-                    };
-                    Some((order, &step.record))
-                })
+        self.running().flat_map(move |(number, operation)| {
+            operation.steps.under_way().filter_map(move |(at, step)| {
+                let StepPhase::Ordered {
+                    session: by,
+                    token,
+                    undoes,
+                } = step.phase
+                else {
+                    return None;
+                };
+                let planned = (by == session).then(|| operation.planned_at(at))?;
+                let order = StepOrder {
+                    operation: number,
+                    step: u32::try_from(at).expect("at most STEPS_MAX"),
+                    attempt: step.attempt,
+                    token,
+                    run: planned.run.clone(),
+                    arguments: planned.arguments.clone(),
+                    undoes,
+                    is_repeated: step.attempt > 1,
+                };
+                Some((order, &step.record))
             })
+        })
     }
 
     /// What a session's agent is to do.
@@ -74,13 +72,50 @@ impl State {
         orders.map(|(order, _)| order).collect()
     }
 
+    /// Tells the audit log how an attempt or a step has ended.
+    pub(super) fn note_step(
+        &self,
+        cx: &mut Context<'_>,
+        number: OperationNumber,
+        at: usize,
+        end: StepEnd,
+    ) {
+        let operation = &self.by_number[&number];
+        let node = operation.steps[at].node.clone();
+        let what = Message::StepEnded {
+            operation: number,
+            title: operation.plan.title.clone(),
+            step: u32::try_from(at).expect("at most STEPS_MAX"),
+            node: node.clone(),
+            end,
+            undoes: operation.undoes,
+        };
+        cx.notes.steps.push(Change::Step {
+            operation: number,
+            node,
+            what: what.into(),
+        });
+    }
+}
+
+impl OperationReader<'_> {
+    /// Whether a step's node leads the group that it has to lead, and not one that it must follow.
+    /// A barred node is still elected if only it has the newest data.
+    pub(super) fn is_in_place(&self, operation: &Operation, at: usize) -> bool {
+        let (planned, node) = (operation.planned_at(at), operation.steps[at].node.as_ref());
+        self.node_of_step(planned).ok() == node
+            && !matches!((&planned.after, node), (StepCondition::Follows(group), Some(node)) if self.held_by(group, node).is_some())
+    }
+}
+
+impl OperationWriter<'_> {
     /// Checks that a session has this order.
     fn check_order(
         &mut self,
         session: SessionKey,
         (number, at, attempt): OrderKey,
     ) -> Result<(), Rejection> {
-        self.unrevoked(session)?;
+        self.sessions.unrevoked(session)?;
         let step = self.operation_mut(number)?.steps.get(at as usize);
         let step = step.filter(|step| {
             step.attempt == attempt
@@ -105,7 +140,7 @@ impl State {
                 self.check_order(session, order)?;
                 self.step_mut(order.0, order.1 as usize).said = head(said);
                 cx.changed = true;
-                return Self::done();
+                return done();
             }
             StepResult::Done => StepOutcome::Done,
             StepResult::Failed(why) => StepOutcome::Failed(why.clone()),
@@ -124,18 +159,21 @@ impl State {
         self.check_order(session, order)?;
         self.note_clocks(envelope);
         let (number, at) = (order.0, order.1 as usize);
-        let operation = &self.operations.operations[&number];
+        let operation = &self.operations.by_number[&number];
         let tries = operation.plan.limits.tries;
         let is_small = operation.steps.len() <= STEPS_WITH_OUTPUT_MAX;
         let undoes = operation.undoes;
-        let awaits_node = self.has(Rule::StepAwaitsNode);
-        let has_records = self.has(Rule::StepRecords);
-        let (now, wall) = (self.cluster_time, self.estimated_wall());
+        let awaits_node = self.now.has(Rule::StepAwaitsNode);
+        let has_records = self.now.has(Rule::StepRecords);
+        let (now, wall) = (self.now.time, self.reader().estimated_wall());
         // Work inside a process can kill it too, which a health command would show at once. A
         // process that is its own agent proves with its report that it lives.
         let in_doubt = (operation.steps[at].node.clone())
-            .filter(|it| may_restart(operation.planned_at(at)) || !self.passes_health(it))
-            .filter(|it| self.session_of(it) != Some(session.id));
+            .filter(|node| {
+                may_restart(operation.planned_at(at))
+                    || !self.reader().nodes().facts(node).passes_health
+            })
+            .filter(|node| self.sessions.session_of(node) != Some(session.id));
         if let Some(node) = in_doubt {
             self.doubt_sessions(&node, now);
         }
@@ -189,38 +227,13 @@ impl State {
         }
         let phase = step.phase;
         drop(step);
-        self.note_step(cx, number, at, end);
+        self.operations.note_step(cx, number, at, end);
         if phase == StepPhase::Undone {
             self.give_back(cx, number, at);
         }
         self.skip_if_cancelled(cx, number, at);
         self.note_advance(cx, number);
-        Self::done()
-    }
-
-    /// Tells the audit log how an attempt or a step has ended.
-    pub(super) fn note_step(
-        &self,
-        cx: &mut Context<'_>,
-        number: OperationNumber,
-        at: usize,
-        end: StepEnd,
-    ) {
-        let operation = &self.operations.operations[&number];
-        let node = operation.steps[at].node.clone();
-        let what = Message::StepEnded {
-            operation: number,
-            title: operation.plan.title.clone(),
-            step: u32::try_from(at).expect("at most STEPS_MAX"),
-            node: node.clone(),
-            end,
-            undoes: operation.undoes,
-        };
-        cx.notes.steps.push(Change::Step {
-            operation: number,
-            node,
-            what: what.into(),
-        });
+        done()
     }
 
     /// Takes orders back from agents whose session ended, or whose node's role in the step's group
@@ -230,13 +243,18 @@ impl State {
             return;
         }
         let mut stale = Vec::new();
-        for (number, operation) in self.running_operations() {
+        for (number, operation) in self.operations.running() {
             for (at, step) in operation.steps.under_way() {
                 if let StepPhase::Ordered { session, .. } = step.phase {
                     // A revoked agent may work until its session is over.
-                    let is_interrupted = self.session(session).is_none();
-                    let lacks_role = |node| !self.may_run(session, node, operation.planned_at(at));
-                    let has_moved = !self.is_in_place(operation, at)
+                    let is_interrupted = self.sessions.get(session).is_none();
+                    let lacks_role = |node| {
+                        !self
+                            .reader()
+                            .nodes()
+                            .may_run(session, node, operation.planned_at(at))
+                    };
+                    let has_moved = !self.reader().is_in_place(operation, at)
                         || !is_interrupted && step.node.as_ref().is_some_and(lacks_role);
                     if is_interrupted || has_moved {
                         stale.push((number, at, has_moved));
@@ -265,9 +283,11 @@ impl State {
                 StepPhase::Waiting
             };
             drop(step);
-            self.note_step(cx, number, at, StepEnd::Interrupted);
+            self.operations
+                .note_step(cx, number, at, StepEnd::Interrupted);
             if has_failed {
-                self.note_step(cx, number, at, StepEnd::Failed(String::new()));
+                self.operations
+                    .note_step(cx, number, at, StepEnd::Failed(String::new()));
             }
             self.skip_if_cancelled(cx, number, at);
             self.note_advance(cx, number);
@@ -275,13 +295,5 @@ impl State {
         if std::mem::take(&mut cx.drives) {
             self.update_bars(cx);
         }
-    }
-
-    /// Whether a step's node leads the group that it has to lead, and not one that it must follow.
-    /// A barred node is still elected if only it has the newest data.
-    pub(super) fn is_in_place(&self, operation: &Operation, at: usize) -> bool {
-        let (planned, node) = (operation.planned_at(at), operation.steps[at].node.as_ref());
-        self.node_of_step(planned).ok() == node
-            && !matches!((&planned.after, node), (StepCondition::Follows(group), Some(node)) if self.held_by(group, node).is_some())
     }
 }

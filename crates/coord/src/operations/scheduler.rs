@@ -2,11 +2,13 @@
 
 use quorate_types::{ClusterTime, OperationNumber, WallTime};
 
-use super::actions::{OperationAction, OperationActionKind as Kind};
-use super::budget::{DisruptionBudget, Gate, Obstacle, Unavailable};
-use super::{Operation, Step, StepPhase};
-use crate::plan::{Draft, PlanInput};
-use crate::state::State;
+use super::actions::OperationActionKind as Kind;
+use super::budget::Obstacle;
+use crate::draft::{Draft, PlanInput};
+use crate::operations::actions::OperationAction;
+use crate::operations::budget::{DisruptionBudget, Gate, Unavailable};
+use crate::operations::handles::OperationTrial;
+use crate::operations::{Operation, OperationReader, Step, StepPhase};
 
 /// Most steps of one operation that one plan begins.
 const BEGUN_MAX: usize = 64;
@@ -29,17 +31,18 @@ pub(super) enum Hold {
     Degraded,
 }
 
-impl State {
-    pub(crate) fn plan_operation_actions(&self, input: &PlanInput) -> Draft<OperationAction> {
-        let mut draft = Draft::new(self, Self::apply_operation_action);
+impl<'a> OperationReader<'a> {
+    pub(crate) fn plan_operation_actions(&self, input: &PlanInput) -> Draft<OperationTrial<'a>> {
+        let mut draft = Draft::new(OperationTrial::new(*self));
         let stopping = self
-            .operations()
-            .flat_map(|(_, it)| it.progress.stopping.values());
-        if let Some(until) = stopping.filter(|it| **it > self.cluster_time).min() {
+            .operations
+            .iter()
+            .flat_map(|(_, operation)| operation.progress.stopping.values());
+        if let Some(until) = stopping.filter(|until| **until > self.now.time).min() {
             draft.wake_by(*until);
         }
         self.note_keep_alives(&mut draft, input);
-        for (number, operation) in self.running_operations() {
+        for (number, operation) in self.operations.running() {
             let mut scheduler = Scheduler {
                 draft: &mut draft,
                 input,
@@ -51,13 +54,16 @@ impl State {
         draft
     }
 
-    fn note_keep_alives(&self, draft: &mut Draft<OperationAction>, input: &PlanInput) {
-        for (id, since) in self.unheard_sessions() {
+    fn note_keep_alives(&self, draft: &mut Draft<OperationTrial<'_>>, input: &PlanInput) {
+        for (id, since) in self.nodes().unheard_sessions() {
             // A keep-alive that the process sent before it died may still be on its way.
-            let in_flight_ms = self.session(id).map_or(0, |it| (it.ttl_ms / 10).min(1_000));
+            let in_flight_ms = self
+                .sessions
+                .get(id)
+                .map_or(0, |session| (session.ttl_ms / 10).min(1_000));
             let since = since.plus_ms(in_flight_ms);
             let Some(at) = input.heard.get(&id).filter(|at| **at >= since) else {
-                draft.wake_by(since.max(self.cluster_time.plus_ms(LISTEN_MS)));
+                draft.wake_by(since.max(self.now.time.plus_ms(LISTEN_MS)));
                 continue;
             };
             draft.propose(OperationAction {
@@ -75,7 +81,7 @@ impl State {
         if step.failed > 0 {
             let backoff = (RETRY_MS << (step.failed - 1).min(10)).min(RETRY_MS_MAX);
             let due = step.record.reported_at.plus_ms(backoff);
-            return (due > self.cluster_time).then_some(Hold::Retry(due));
+            return (due > self.now.time).then_some(Hold::Retry(due));
         }
         if step.record.is_unsettled {
             return None;
@@ -83,13 +89,13 @@ impl State {
         if operation.awaits_canary(at) {
             return Some(Hold::Canary);
         }
-        if self.is_degraded() && !operation.undoes {
+        if self.now.is_degraded && !operation.undoes {
             return Some(Hold::Degraded);
         }
         let rested = progress
             .finished_at
             .map(|at| at.plus_ms(progress.pacing.delay_ms));
-        if let Some(due) = rested.filter(|due| *due > self.cluster_time) {
+        if let Some(due) = rested.filter(|due| *due > self.now.time) {
             return Some(Hold::Delay(due));
         }
         let (opens, _) = progress.pacing.window?.around(wall)?;
@@ -98,8 +104,8 @@ impl State {
 }
 
 /// Plans one operation.
-struct Scheduler<'a> {
-    draft: &'a mut Draft<OperationAction>,
+struct Scheduler<'a, 'b> {
+    draft: &'a mut Draft<OperationTrial<'b>>,
     input: &'a PlanInput,
     number: OperationNumber,
     undoes: bool,
@@ -115,7 +121,7 @@ struct Search {
     cooled_at: Option<ClusterTime>,
 }
 
-impl Scheduler<'_> {
+impl Scheduler<'_, '_> {
     fn propose(&mut self, kind: Kind) -> bool {
         self.draft.propose(OperationAction {
             operation: self.number,
@@ -125,7 +131,7 @@ impl Scheduler<'_> {
     }
 
     fn operation(&self) -> &Operation {
-        &self.draft.state.operations.operations[&self.number]
+        &self.draft.trial.reader().operations.by_number[&self.number]
     }
 
     fn run(&mut self, before: &Operation) {
@@ -164,21 +170,21 @@ impl Scheduler<'_> {
         if self.propose(Kind::Order(at as u32)) {
             return;
         }
-        let state = &self.draft.state;
-        match state
+        let reader = self.draft.trial.reader();
+        match reader
             .stalled_handover(operation, at)
-            .map(|it| it.calm_until)
+            .map(|group| group.calm_until)
         {
             // Asking at once would loop with a holder that declines.
-            Some(due) if due > state.cluster_time => self.draft.wake_by(due),
+            Some(due) if due > reader.now.time => self.draft.wake_by(due),
             _ => drop(self.propose(Kind::HandOver(at as u32))),
         }
     }
 
     /// The first waiting step of the current stage that may begin; while undoing, the last.
     fn next_step(&self) -> Search {
-        let (state, operation) = (&self.draft.state, self.operation());
-        let mut budget = DisruptionBudget::new(state, self.number, Gate::Begin);
+        let (reader, operation) = (self.draft.trial.reader(), self.operation());
+        let mut budget = DisruptionBudget::new(reader, self.number, Gate::Begin);
         let (mut due, mut cooled_at): (Option<ClusterTime>, Option<ClusterTime>) = (None, None);
         if budget.is_spent() {
             return Search::default();
@@ -188,11 +194,14 @@ impl Scheduler<'_> {
             .zip(planned)
             .filter(|(at, _)| operation.steps[*at].phase == StepPhase::Waiting);
         let mut ready = waiting.filter_map(|(at, planned)| {
-            let held_until = match state.hold_of(operation, at, self.input.wall) {
+            let held_until = match reader.hold_of(operation, at, self.input.wall) {
                 None => {
                     let admitted = budget.admit(planned);
                     if let Err(Obstacle::Strands { group, .. }) = admitted {
-                        let end = state.group(group).and_then(|it| state.cooldown_end(it));
+                        let end = reader
+                            .groups
+                            .get(group)
+                            .and_then(|group| reader.group_reader().contest(group).cooldown_end());
                         cooled_at = cooled_at.into_iter().chain(end).min();
                     }
                     return Some((at, admitted.ok()?));
@@ -200,15 +209,18 @@ impl Scheduler<'_> {
                 Some(Hold::Canary) => return None,
                 Some(Hold::Retry(until) | Hold::Delay(until)) => until,
                 // A change of mode causes a plan anyway. The time marks the wait as intended.
-                Some(Hold::Degraded) => state.cluster_time.plus_ms(WALL_CHECK_MS),
-                Some(Hold::Window(ms)) => state.cluster_time.plus_ms(ms.min(WALL_CHECK_MS)),
+                Some(Hold::Degraded) => reader.now.time.plus_ms(WALL_CHECK_MS),
+                Some(Hold::Window(ms)) => reader.now.time.plus_ms(ms.min(WALL_CHECK_MS)),
             };
-            due = Some(due.map_or(held_until, |it| it.min(held_until)));
+            due = Some(due.map_or(held_until, |until| until.min(held_until)));
             None
         });
         let found = if operation.progress.pacing.leaders_last {
             ready.min_by_key(|(at, node)| {
-                let tenures = state.node(node).map_or(0, |it| it.load.tenures);
+                let tenures = reader
+                    .sessions
+                    .node(node)
+                    .map_or(0, |found| found.load.tenures);
                 (tenures, if self.undoes { usize::MAX - at } else { *at })
             })
         } else if self.undoes {
@@ -229,17 +241,17 @@ impl Scheduler<'_> {
         if let Some(due) = due {
             self.draft.wake_by(due);
         }
-        let (state, operation) = (&self.draft.state, self.operation());
+        let (reader, operation) = (self.draft.trial.reader(), self.operation());
         let steps = &operation.steps;
         let is_idle = steps.under_way().next().is_none();
-        let budget = DisruptionBudget::new(state, self.number, Gate::Begin);
+        let budget = DisruptionBudget::new(reader, self.number, Gate::Begin);
         let unavailable = budget.unavailable();
         let failed = steps
             .failed()
             .iter()
             .filter_map(|at| steps[*at].node.as_ref());
         // Keep-alives end a doubt soon, or else the session ends.
-        let stays_down = |it: &Unavailable<'_>| *it != Unavailable::Unheard;
+        let stays_down = |why: &Unavailable<'_>| *why != Unavailable::Unheard;
         let failed = failed.filter(|node| unavailable.get(node).is_some_and(stays_down));
         let has_failed_canary = !steps.failed().is_empty()
             && steps
@@ -254,12 +266,12 @@ impl Scheduler<'_> {
         }
         // A running step has its agent's timeout, and another operation has its own deadline.
         let runs = |step: &Step| matches!(step.phase, StepPhase::Ordered { .. });
-        let awaits_other = |why: &Unavailable<'_>| matches!(why, Unavailable::Busy(by) if state.operations.operations[by].paused.is_none());
+        let awaits_other = |why: &Unavailable<'_>| matches!(why, Unavailable::Busy(by) if reader.operations.by_number[by].paused.is_none());
         let is_paced = due.is_some()
             && steps
                 .unsettled()
-                .all(|(_, it)| it.phase == StepPhase::Failed);
-        if steps.under_way().any(|(_, it)| runs(it))
+                .all(|(_, step)| step.phase == StepPhase::Failed);
+        if steps.under_way().any(|(_, step)| runs(step))
             || is_idle && (is_paced || unavailable.values().any(awaits_other))
         {
             return;
@@ -270,7 +282,7 @@ impl Scheduler<'_> {
             operation.progress.advanced_at
         };
         let deadline = since.plus_ms(operation.progress.pacing.wait_max_ms);
-        if deadline > state.cluster_time {
+        if deadline > reader.now.time {
             self.draft.wake_by(deadline);
         } else {
             self.propose(Kind::PauseStalled);
@@ -280,24 +292,24 @@ impl Scheduler<'_> {
     /// Since when neither pacing, the mode nor another operation on its nodes explains that nothing
     /// runs.
     fn idle_since(&self) -> ClusterTime {
-        let (state, operation) = (&self.draft.state, self.operation());
+        let (reader, operation) = (self.draft.trial.reader(), self.operation());
         let progress = &operation.progress;
         let shares_nodes = |other: &Operation| {
             other
                 .by_node
                 .keys()
-                .any(|it| operation.by_node.contains_key(it))
+                .any(|node| operation.by_node.contains_key(node))
         };
-        let later = state
-            .operations()
-            .filter(|(_, it)| it.progress.advanced_at > progress.advanced_at && shares_nodes(it));
+        let later = reader.operations.iter().filter(|(_, other)| {
+            other.progress.advanced_at > progress.advanced_at && shares_nodes(other)
+        });
         let rested = progress
             .finished_at
             .map(|at| at.plus_ms(progress.pacing.delay_ms));
         let window = progress
             .pacing
             .window
-            .and_then(|it| it.around(self.input.wall));
+            .and_then(|window| window.around(self.input.wall));
         let opened =
             window
                 .filter(|(opens, _)| *opens <= self.input.wall)
@@ -308,13 +320,13 @@ impl Scheduler<'_> {
                         .pacing
                         .wait_max_ms
                         .saturating_sub((closes.0 - opens.0) / 2);
-                    ClusterTime(state.cluster_time.0.saturating_sub(open_ms + head_start_ms))
+                    ClusterTime(reader.now.time.0.saturating_sub(open_ms + head_start_ms))
                 });
         let times = later
-            .map(|(_, it)| it.progress.advanced_at)
+            .map(|(_, other)| other.progress.advanced_at)
             .chain(rested)
             .chain(opened)
-            .chain([state.overload.changed_at]);
+            .chain([reader.now.mode_changed_at]);
         times.fold(progress.advanced_at, ClusterTime::max)
     }
 }

@@ -1,29 +1,22 @@
-//! Sessions: opening, closing, revoking, expiring, and what their end means for their tenures.
+//! Opens, revokes and ends sessions. What that means for the other subsystems is in `apply`.
 
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, DirectiveSeq, EPHEMERAL_LABEL, NodeAdmission, NodeName, Principal, SessionId,
-    SessionKey, Term,
+    Cause, DirectiveSeq, EPHEMERAL_LABEL, NodeAdmission, NodeName, Principal, SessionId, SessionKey,
 };
 
-use crate::access::owners::Name;
-use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
-use crate::level::Rule;
-use crate::reply::{Outcome, Rejection, Reply};
+use crate::level::{Now, Rule};
+use crate::reply::Rejection;
 use crate::sessions::spec::NodeSpec;
-use crate::sessions::{Load, Node, Session};
+use crate::sessions::{Load, Node, Session, SessionStore};
 
-use crate::state::State;
-
-impl State {
+impl SessionStore {
     /// The session, if it lives and is not revoked.
     pub(crate) fn unrevoked(&self, key: SessionKey) -> Result<&Session, Rejection> {
-        let session = self
-            .live(key)
-            .ok_or(Rejection::UnknownSession { session: key.id })?;
+        let session = self.find(key)?;
         if session.revoked {
             Err(Rejection::SessionRevoked { session: key.id })
         } else {
@@ -31,32 +24,32 @@ impl State {
         }
     }
 
-    pub(crate) fn open_session(
+    /// Opens a session with a TTL and a node that have been validated.
+    pub(crate) fn open(
         &mut self,
+        now: Now,
         cx: &mut Context<'_>,
         principal: &Principal,
         ttl_ms: u64,
         node: Option<&NodeSpec>,
-    ) -> Outcome {
-        validate::ttl(ttl_ms)?;
-        if let Some(spec) = node {
-            validate::node(spec)?;
-            self.check_owner(&Name::Node(spec.name.clone()), principal)?;
-            if let Some(session) = self.node(&spec.name).and_then(|n| n.session) {
-                return Err(Rejection::NodeLive {
-                    node: spec.name.clone(),
-                    session,
-                });
-            }
+    ) -> Result<SessionKey, Rejection> {
+        if let Some(spec) = node
+            && let Some(session) = self.session_of(&spec.name)
+        {
+            return Err(Rejection::NodeLive {
+                node: spec.name.clone(),
+                session,
+            });
         }
         // Leases choose their ids: skip those in use.
-        self.sessions.last = self.sessions.last.next();
-        while self.sessions.by_id.contains_key(&self.sessions.last) {
-            self.sessions.last = self.sessions.last.next();
+        self.last = self.last.next();
+        while self.by_id.contains_key(&self.last) {
+            self.last = self.last.next();
         }
         let key = self.file_session(
+            now,
             cx,
-            self.sessions.last,
+            self.last,
             principal,
             node.map(|spec| spec.name.clone()),
             ttl_ms,
@@ -72,24 +65,18 @@ impl State {
                 admission,
                 load: Load::default(),
             };
-            self.sessions
-                .nodes
-                .insert(spec.name.clone(), Arc::new(filed));
+            self.nodes.insert(spec.name.clone(), Arc::new(filed));
             cx.emit(Event::NodeChanged {
                 node: spec.name.clone(),
             });
-            self.claim_name(Name::Node(spec.name.clone()), principal);
-            self.note_service_start(cx, &spec.name);
         }
-        Ok(Reply::SessionOpened {
-            session: key,
-            ttl_ms,
-        })
+        Ok(key)
     }
 
     /// Adds a session under a free id.
     pub(crate) fn file_session(
         &mut self,
+        now: Now,
         cx: &mut Context<'_>,
         id: SessionId,
         principal: &Principal,
@@ -98,15 +85,16 @@ impl State {
     ) -> SessionKey {
         let key = SessionKey {
             id,
-            created: self.revision_next(),
+            created: now.revision_next(),
         };
         // Most sessions are of the same caller as the one before: keep one copy of its name.
         let before = self
-            .sessions
             .by_id
             .get_prev(&id)
-            .map(|(_, it)| &it.principal);
-        let principal = before.filter(|it| *it == principal).unwrap_or(principal);
+            .map(|(_, session)| &session.principal);
+        let principal = before
+            .filter(|other| *other == principal)
+            .unwrap_or(principal);
         let session = Session {
             key,
             ttl_ms,
@@ -115,11 +103,11 @@ impl State {
             directive_seq: DirectiveSeq::ZERO,
             request_seq: 0,
             request_outcome: None,
-            opened_at: self.cluster_time,
+            opened_at: now.time,
             principal: principal.clone(),
             silent_ms: None,
         };
-        let before = self.sessions.by_id.insert(id, Arc::new(session));
+        let before = self.by_id.insert(id, Arc::new(session));
         assert!(before.is_none(), "session {id} was opened over another");
         cx.emit(Event::SessionOpened {
             session: key,
@@ -128,96 +116,66 @@ impl State {
         key
     }
 
-    pub(crate) fn close_session(&mut self, cx: &mut Context<'_>, key: SessionKey) -> Outcome {
-        if self.live(key).is_none() {
-            return Err(Rejection::UnknownSession { session: key.id });
-        }
-        self.end_sessions(cx, &[key], Cause::Closed);
-        Self::done()
+    /// The node of a session that lives and is not revoked.
+    pub(crate) fn node_of(&self, key: SessionKey) -> Result<NodeName, Rejection> {
+        let node = self.unrevoked(key)?.node.clone();
+        node.ok_or(Rejection::NotANode { session: key.id })
     }
 
-    pub(crate) fn expire_sessions(
+    /// Removes a live session, and returns it with the cause of its end. Its node stays until
+    /// [`release_node`](Self::release_node).
+    pub(crate) fn end(
         &mut self,
         cx: &mut Context<'_>,
-        entry: Term,
-        stamp: Term,
-        sessions: &[SessionKey],
-    ) -> Outcome {
-        // The leader that decided this may have been deposed, and its successor may have answered
-        // keep-alives since (protocol, section 2).
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
-        self.end_sessions(cx, sessions, Cause::Expired);
-        Self::done()
+        id: SessionId,
+        cause: Cause,
+    ) -> (Arc<Session>, Cause) {
+        let session = self.by_id.remove(&id).expect("the caller found it live");
+        // A revoked session ends by the same wait as its tenures.
+        let cause = if session.revoked && cause == Cause::Expired {
+            Cause::SessionRevoked
+        } else {
+            cause
+        };
+        cx.emit(Event::SessionEnded {
+            session: session.key,
+            cause,
+        });
+        (session, cause)
     }
 
-    /// Ends the sessions first, then their tenures; elections follow after the command. So none of
-    /// these sessions is elected, and no group is granted twice (protocol, section 4).
-    pub(crate) fn end_sessions(&mut self, cx: &mut Context<'_>, keys: &[SessionKey], cause: Cause) {
-        let mut ended = Vec::new();
-        for key in keys {
-            if self.live(*key).is_none() {
-                continue;
-            }
-            self.note_voters_of(key.id);
-            let session = self
-                .sessions
-                .by_id
-                .remove(&key.id)
-                .expect("the session was found live just above");
-            // A revoked session ends by the same wait as its tenures.
-            let cause = if session.revoked && cause == Cause::Expired {
-                Cause::SessionRevoked
-            } else {
-                cause
-            };
-            cx.emit(Event::SessionEnded {
-                session: *key,
-                cause,
-            });
-            ended.push((session, cause));
+    /// Forgets a node whose session and tenures have ended, unless an operator has closed it.
+    pub(crate) fn release_node(&mut self, now: Now, cx: &mut Context<'_>, name: &NodeName) {
+        let node = self
+            .nodes
+            .get_mut(name)
+            .expect("a live session's node is filed");
+        assert_eq!(
+            node.load,
+            Load::default(),
+            "node {name:?} carries something without a session"
+        );
+        let is_ephemeral =
+            now.has(Rule::EphemeralNodes) && node.spec.labels.contains_key(EPHEMERAL_LABEL);
+        if node.admission == NodeAdmission::Open || is_ephemeral {
+            self.nodes.remove(name);
+        } else {
+            Arc::make_mut(node).session = None;
         }
-        let forgets_ephemeral = self.has(Rule::EphemeralNodes);
-        for (session, cause) in ended {
-            let id = session.key.id;
-            // One key-value revision for each session that had keys, before any new election.
-            self.kv.end_lease(id.0);
-            self.note_session_end(cx, &session);
-            self.vacate_seat(cx, id, cause);
-            if let Some(name) = &session.node {
-                cx.notes.ended.push((name.clone(), cause));
-                self.miss_host(name);
-                self.renew_name(Name::Node(name.clone()));
-                let node = self
-                    .sessions
-                    .nodes
-                    .get_mut(name)
-                    .expect("a live session's node is filed");
-                assert_eq!(
-                    node.load,
-                    Load::default(),
-                    "node {name:?} carries something without a session"
-                );
-                let is_ephemeral =
-                    forgets_ephemeral && node.spec.labels.contains_key(EPHEMERAL_LABEL);
-                if node.admission == NodeAdmission::Open || is_ephemeral {
-                    self.sessions.nodes.remove(name);
-                } else {
-                    Arc::make_mut(node).session = None;
-                }
-                cx.emit(Event::NodeChanged { node: name.clone() });
-            }
-        }
+        cx.emit(Event::NodeChanged { node: name.clone() });
     }
 
-    /// Ends somebody else's session: its tenures are revoked and waited out (protocol, section 3).
-    pub(crate) fn revoke_session(&mut self, cx: &mut Context<'_>, id: SessionId) -> Outcome {
-        let Some(session) = self.sessions.by_id.get_mut(&id) else {
+    /// Refuses a session's keep-alives from here on. False if it was revoked already.
+    pub(crate) fn revoke(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: SessionId,
+    ) -> Result<bool, Rejection> {
+        let Some(session) = self.by_id.get_mut(&id) else {
             return Err(Rejection::UnknownSession { session: id });
         };
         if session.revoked {
-            return Self::done();
+            return Ok(false);
         }
         let revoked = Arc::make_mut(session);
         revoked.revoked = true;
@@ -225,7 +183,12 @@ impl State {
         cx.emit(Event::SessionRevoked {
             session: session.key,
         });
-        self.revoke_seat(cx, id);
-        Self::done()
+        Ok(true)
+    }
+
+    /// The session, if it lives and is the one meant.
+    pub(crate) fn find(&self, key: SessionKey) -> Result<&Session, Rejection> {
+        self.live(key)
+            .ok_or(Rejection::UnknownSession { session: key.id })
     }
 }

@@ -7,8 +7,9 @@ use quorate_types::{ClusterTime, RequestId};
 use serde::{Deserialize, Serialize};
 
 use crate::command::RequestKey;
+use crate::level::Now;
 use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::sessions::SessionStore;
 
 /// How long a request without a session is remembered, in milliseconds of cluster time.
 pub const DEDUP_WINDOW_MS: u64 = 600_000;
@@ -156,21 +157,21 @@ pub(crate) enum Recall {
     Answer(Outcome),
 }
 
-impl State {
+impl SessionStore {
     /// The remembered outcome of a request without a session.
     #[must_use]
     pub fn request_outcome(&self, id: RequestId) -> Option<&Outcome> {
-        self.sessions.dedup.outcome(id)
+        self.dedup.outcome(id)
     }
 
     /// Whether a request that was applied up to `age_ms` ago may have been forgotten.
     #[must_use]
-    pub fn may_have_forgotten_request(&self, age_ms: u64) -> bool {
-        let dedup = &self.sessions.dedup;
+    pub fn may_have_forgotten_request(&self, now: Now, age_ms: u64) -> bool {
+        let dedup = &self.dedup;
         // Evicting one reply with many refusals can free two thirds of the table.
         let is_crowded = dedup.cost >= DEDUP_ENTRIES_MAX / 4;
         let kept_ms = match dedup.oldest() {
-            Some(oldest) if is_crowded => self.cluster_time.ms_since(oldest.at),
+            Some(oldest) if is_crowded => now.time.ms_since(oldest.at),
             _ => DEDUP_WINDOW_MS,
         };
         age_ms >= kept_ms.max(DEDUP_KEPT_MS_MIN)
@@ -179,23 +180,23 @@ impl State {
     /// How many requests without a session have ever been remembered.
     #[must_use]
     pub fn requests_applied(&self) -> u64 {
-        self.sessions.dedup.serial_last
+        self.dedup.serial_last
     }
 
     /// Whether the id of any request after the first `count` has been evicted, or may be soon.
     /// The margin covers the time from proposing a command to applying it.
     #[must_use]
-    pub fn may_forget_requests_after(&self, count: u64) -> bool {
-        let dedup = &self.sessions.dedup;
+    pub fn may_forget_requests_after(&self, now: Now, count: u64) -> bool {
+        let dedup = &self.dedup;
         count < dedup.serial_last
             && dedup.by_age.get(&(count + 1)).is_none_or(|id| {
-                let age_ms = self.cluster_time.ms_since(dedup.entries[id].at);
-                self.may_have_forgotten_request(age_ms + DEDUP_KEPT_MS_MIN / 2)
+                let age_ms = now.time.ms_since(dedup.entries[id].at);
+                self.may_have_forgotten_request(now, age_ms + DEDUP_KEPT_MS_MIN / 2)
             })
     }
 
     /// Looks up whether a request was applied before.
-    pub(crate) fn recall(&mut self, request: &RequestKey) -> Recall {
+    pub(crate) fn recall(&mut self, now: Now, request: &RequestKey) -> Recall {
         match request {
             RequestKey::Internal | RequestKey::Unkeyed => Recall::New,
             RequestKey::Session { session, seq } => {
@@ -222,12 +223,12 @@ impl State {
                 Recall::New
             }
             RequestKey::Caller(id) => {
-                let now = self.cluster_time;
-                self.sessions.dedup.forget_old(now);
-                if let Some(outcome) = self.sessions.dedup.outcome(*id) {
+                let now = now.time;
+                self.dedup.forget_old(now);
+                if let Some(outcome) = self.dedup.outcome(*id) {
                     return Recall::Answer(outcome.clone());
                 }
-                match self.sessions.dedup.make_room(now) {
+                match self.dedup.make_room(now) {
                     Ok(()) => Recall::New,
                     Err(full) => Recall::Answer(Err(full)),
                 }
@@ -236,13 +237,12 @@ impl State {
     }
 
     /// Remembers a request's outcome, unless the request ended its own session.
-    pub(crate) fn remember(&mut self, request: &RequestKey, outcome: &Outcome) {
+    pub(crate) fn remember(&mut self, now: Now, request: &RequestKey, outcome: &Outcome) {
         match request {
             RequestKey::Internal | RequestKey::Unkeyed => {}
             RequestKey::Session { session, seq } => {
                 if self.live(*session).is_some() {
                     let found = self
-                        .sessions
                         .by_id
                         .get_mut(&session.id)
                         .expect("the session was found live just above");
@@ -251,10 +251,7 @@ impl State {
                     found.request_outcome = Some(Arc::new(outcome.clone()));
                 }
             }
-            RequestKey::Caller(id) => self
-                .sessions
-                .dedup
-                .remember(self.cluster_time, *id, outcome),
+            RequestKey::Caller(id) => self.dedup.remember(now.time, *id, outcome),
         }
     }
 }

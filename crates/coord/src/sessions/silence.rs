@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use quorate_types::{SessionKey, Term};
 
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::reply::{Outcome, Rejection, done};
+use crate::sessions::SessionStore;
 
-impl State {
+impl SessionStore {
     pub(crate) fn mark_silent(
         &mut self,
         entry: Term,
@@ -26,7 +26,7 @@ impl State {
         for (key, left_ms) in marks {
             self.set_silent(*key, Some(*left_ms));
         }
-        Self::done()
+        done()
     }
 
     pub(crate) fn unmark_silent(
@@ -41,7 +41,7 @@ impl State {
         for key in sessions {
             self.set_silent(*key, None);
         }
-        Self::done()
+        done()
     }
 
     /// Sets or removes a mark, if the session lives and is not revoked.
@@ -50,7 +50,6 @@ impl State {
             return;
         }
         let session = self
-            .sessions
             .by_id
             .get_mut(&key.id)
             .expect("the session was found live just above");
@@ -62,7 +61,7 @@ impl State {
 
     pub(crate) fn forget_marks(&mut self) {
         let marked: Vec<SessionKey> = self
-            .sessions()
+            .iter()
             .filter(|session| session.silent_ms.is_some())
             .map(|session| session.key)
             .collect();

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use quorate_types::{NodeAdmission, NodeName, SessionId};
 
-use super::dedup::Dedup;
-use super::spec::LEASE_ID_MAX;
-use super::{Load, Node, Session, SessionStore};
+use crate::kv::KvStore;
+use crate::level::Now;
+use crate::sessions::dedup::Dedup;
+use crate::sessions::spec::LEASE_ID_MAX;
+use crate::sessions::{Load, Node, Session, SessionStore};
 use crate::snapshot::ensure;
-use crate::state::State;
 
 /// The stored fields. The format interleaves them with those of the groups.
 type Parts = (
@@ -47,16 +48,16 @@ impl SessionStore {
     }
 }
 
-impl State {
-    pub(crate) fn check_sessions(&self) -> Result<(), String> {
-        for (id, session) in &self.sessions.by_id {
+impl SessionStore {
+    pub(crate) fn check_sessions(&self, now: Now) -> Result<(), String> {
+        for (id, session) in &self.by_id {
             // Native sessions are numbered up to `last`; leases may have any id.
-            let is_numbered = *id <= self.sessions.last;
+            let is_numbered = *id <= self.last;
             let may_choose = session.node.is_none() && (1..=LEASE_ID_MAX).contains(&id.0);
             ensure(session.key.id == *id && (is_numbered || may_choose), || {
                 format!("session {id} is misfiled")
             })?;
-            ensure(session.key.created <= self.revision, || {
+            ensure(session.key.created <= now.revision, || {
                 format!("session {id} was opened in the future")
             })?;
             ensure(
@@ -67,7 +68,6 @@ impl State {
             )?;
             if let Some(name) = &session.node {
                 let node = self
-                    .sessions
                     .nodes
                     .get(name)
                     .ok_or_else(|| format!("session {id} names no node {name:?}"))?;
@@ -76,7 +76,7 @@ impl State {
                 })?;
             }
         }
-        for (name, node) in &self.sessions.nodes {
+        for (name, node) in &self.nodes {
             ensure(node.spec.name == *name && node.spec.weight >= 1, || {
                 format!("node {name:?} is misfiled")
             })?;
@@ -85,7 +85,7 @@ impl State {
                     format!("node {name:?} is kept for nothing")
                 })?,
                 Some(id) => {
-                    let session = self.sessions.by_id.get(&id);
+                    let session = self.by_id.get(&id);
                     ensure(
                         session.is_some_and(|s| s.node.as_ref() == Some(name)),
                         || format!("node {name:?} is not live under {id}"),
@@ -96,40 +96,31 @@ impl State {
         Ok(())
     }
 
-    /// Revokes the leases with a TTL of at most `ttl_ms_max`: they cannot be renewed, and end after
-    /// that TTL. Only for a [restored](Self::restored) state.
-    ///
-    /// Any of them may have taken a lock after the snapshot. Its owner would never learn that the
-    /// lock's key is lost, since it only checks that its keep-alives are answered.
-    pub fn revoke_leases(&mut self, ttl_ms_max: u64) {
-        let leases = (self.sessions()).filter(|it| it.node.is_none() && it.ttl_ms <= ttl_ms_max);
-        for id in Vec::from_iter(leases.map(|it| it.key.id)) {
-            let lease = self.sessions.by_id.get_mut(&id).expect("it was just found");
+    /// Revokes the leases with a TTL of at most `ttl_ms_max`, without an event.
+    pub(crate) fn revoke_leases(&mut self, ttl_ms_max: u64) {
+        let leases =
+            (self.iter()).filter(|lease| lease.node.is_none() && lease.ttl_ms <= ttl_ms_max);
+        for id in Vec::from_iter(leases.map(|lease| lease.key.id)) {
+            let lease = self.by_id.get_mut(&id).expect("it was just found");
             Arc::make_mut(lease).revoked = true;
         }
     }
 
     /// Ends revoked sessions, and those whose owners may believe in tenures.
-    pub(crate) fn end_bound_sessions(&mut self) {
+    pub(crate) fn end_bound_sessions(&mut self, kv: &mut KvStore) {
         let is_bound = |id: &SessionId| {
-            let session = self.session(*id).expect("a listed session exists");
+            let session = self.get(*id).expect("a listed session exists");
             session.node.is_some() || session.revoked
         };
-        let over: Vec<SessionId> = self
-            .sessions
-            .by_id
-            .keys()
-            .copied()
-            .filter(is_bound)
-            .collect();
+        let over: Vec<SessionId> = self.by_id.keys().copied().filter(is_bound).collect();
         for id in over {
-            self.sessions.by_id.remove(&id);
-            self.kv.end_lease(id.0);
+            self.by_id.remove(&id);
+            kv.end_lease(id.0);
         }
-        for (name, mut node) in std::mem::take(&mut self.sessions.nodes) {
+        for (name, mut node) in std::mem::take(&mut self.nodes) {
             if node.admission != NodeAdmission::Open {
                 Arc::make_mut(&mut node).session = None;
-                self.sessions.nodes.insert(name, node);
+                self.nodes.insert(name, node);
             }
         }
     }

@@ -12,14 +12,16 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::changes::SetStep;
-use super::requests::Trigger;
-use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::level::Rule;
-use crate::operations::condition::Condition;
-use crate::state::State;
+use crate::groups::eligibility::Purpose;
+use crate::groups::shard_facts::ShardFacts;
+use crate::level::{Now, Rule};
+use crate::shards::changes::SetStep;
+use crate::shards::requests::Trigger;
+use crate::shards::{
+    REPLICAS_MAX, Replica, ReplicaPhase, Shard, ShardReader, ShardStore, ShardWriter,
+};
 
 /// One step of a plan for shards. Positions are encoded: add variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,84 +107,32 @@ impl ShardAction {
     }
 }
 
-impl State {
-    /// Takes an action if its preconditions hold, and says whether they did.
-    pub(super) fn apply_shard_action(
-        &mut self,
-        cx: &mut Context<'_>,
-        action: &ShardAction,
-    ) -> bool {
-        let is_taken = match action {
-            ShardAction::Assign { shard, from, to } => self.assign(cx, shard, from, to),
-            ShardAction::Replica { shard, node, step } => self.step_replica(cx, shard, node, *step),
-            ShardAction::Unite { shard } => self.merge_leader(shard).is_some_and(|to| {
-                self.transfer(cx, shard, Some(&to), TransferMode::Handover)
-                    .is_ok()
-            }),
-            ShardAction::CancelMerge { shard } => self.cancel_merge(cx, shard),
-            ShardAction::ForgetHost { node } => {
-                let is_away = self
-                    .shards
-                    .hosts
-                    .get(node)
-                    .is_some_and(|it| it.away_since.is_some());
-                let is_idle = is_away && !self.shards.index.has_replicas(node);
-                if is_idle {
-                    Arc::make_mut(&mut self.shards).forget_host(node);
-                }
-                is_idle
-            }
-            ShardAction::Set { shard, step } => {
-                let id = self.find_shard(shard).map(|(id, _)| id);
-                id.is_ok_and(|id| self.step_set(cx, id, step))
-            }
-            ShardAction::Placed { set, seen, at } => {
-                let fits = self.shards.sets.contains_key(set)
-                    && *seen <= self.revision
-                    && *at <= self.cluster_time;
-                if fits {
-                    self.close_requests(set, *seen, *at);
-                }
-                fits
-            }
-        };
-        cx.changed |= is_taken;
-        is_taken
+impl ShardStore {
+    /// The position and phase of a node's replica, at a level that has planners.
+    pub(super) fn planned_replica(
+        &self,
+        now: Now,
+        id: GroupId,
+        node: &NodeName,
+    ) -> Option<(usize, ReplicaPhase)> {
+        let shard = self.by_id.get(&id).filter(|_| now.has(Rule::Planners))?;
+        let at = shard
+            .replicas
+            .iter()
+            .position(|replica| replica.node == *node)?;
+        Some((at, shard.replicas[at].phase))
     }
+}
 
-    fn assign(
-        &mut self,
-        cx: &mut Context<'_>,
-        name: &GroupName,
-        from: &[NodeName],
-        to: &[NodeName],
-    ) -> bool {
-        let Ok((id, shard)) = self.find_shard(name) else {
-            return false;
-        };
-        if !shard.wanted().eq(from) || !self.may_assign(id, shard, to) {
-            // The rest of the plan counted on this move.
-            self.request_placement(cx, &shard.set.clone(), Trigger::Order);
-            return false;
-        }
-        let now = self.cluster_time;
-        let needed = self.needed_copies(id, shard);
-        self.edit_shard(cx, id, |shard| reassign(shard, to, &needed, now));
-        if self.has_replica_set(id) {
-            self.align_phases(cx, id);
-        }
-        self.finish_split(cx, id);
-        true
-    }
-
+impl ShardReader<'_> {
     /// The nodes whose copies must not simply be dropped, however incomplete: members, those about
     /// to become one, those of nodes that have just returned, those that stand while the set is
     /// short of members, and all while the shard has no leader that is known to have its data.
     fn needed_copies(&self, id: GroupId, shard: &Shard) -> Vec<NodeName> {
-        let Some(membership) = self.membership_of(id) else {
+        let Some(membership) = self.shards.membership_of(id) else {
             return Vec::new();
         };
-        let is_unsure = self.leader_of(id).is_none() && self.by_id(id).was_led()
+        let is_unsure = self.leader_of(id).is_none() && self.groups.by_id(id).was_led()
             || self.shards.sets[&shard.set].is_restored;
         let is_named = |node: &NodeName| {
             membership.set.member_on(node).is_some()
@@ -192,9 +142,11 @@ impl State {
         // After an accepted loss the other survivors are no members, but may have every write.
         let is_short = membership.set.members.len() < shard.wanted().count();
         let is_spare = |node: &NodeName| is_short && self.standing_copy(id, node).is_some();
-        let nodes = shard.replicas.iter().map(|it| &it.node);
+        let nodes = shard.replicas.iter().map(|replica| &replica.node);
         nodes
-            .filter(|it| is_unsure || is_named(it) || is_spare(it) || self.is_unvouched(id, it))
+            .filter(|node| {
+                is_unsure || is_named(node) || is_spare(node) || self.is_unvouched(id, node)
+            })
             .cloned()
             .collect()
     }
@@ -214,24 +166,24 @@ impl State {
             })
         };
         let may_get = |node: &NodeName| {
-            host(node).is_some_and(|it| it.sets.contains(&shard.set) && it.is_open(spec))
-                && self.may_host_set(node, &shard.set)
+            host(node).is_some_and(|host| host.sets.contains(&shard.set) && host.is_open(spec))
+                && self.nodes.may_host_set(node, &shard.set)
                 && is_spread(node)
                 && !shard
                     .replicas
                     .iter()
-                    .any(|it| it.node == *node && it.phase == ReplicaPhase::Leaving)
+                    .any(|replica| replica.node == *node && replica.phase == ReplicaPhase::Leaving)
         };
         // During a split, only the shard's first nodes have its data.
         let may_lose = |node: &NodeName| {
             shard.split_from.is_none()
-                || host(node).is_none_or(|it| it.is_gone(spec, self.cluster_time))
+                || host(node).is_none_or(|host| host.is_gone(spec, self.now.time))
         };
         is_enough
             && !self.is_pinned(id, shard)
             && to
                 .iter()
-                .all(|node| shard.wanted().any(|it| it == node) || may_get(node))
+                .all(|node| shard.wanted().any(|other| other == node) || may_get(node))
             && shard
                 .wanted()
                 .all(|node| to.contains(node) || may_lose(node))
@@ -240,10 +192,10 @@ impl State {
     /// Whether a shard must stay on its nodes: it is either side of a merge, or of a split that
     /// waits for its leader.
     pub(super) fn is_pinned(&self, id: GroupId, shard: &Shard) -> bool {
-        let mut linked = self.shards.index.linked_to(&self.by_id(id).key.name);
+        let mut linked = self.shards.index.linked_to(&self.groups.by_id(id).key.name);
         shard.merges_into.is_some()
-            || self.is_forming(id)
-            || linked.any(|other| self.merges(other) || self.is_forming(other))
+            || self.shards.is_forming(id)
+            || linked.any(|other| self.shards.merges(other) || self.shards.is_forming(other))
     }
 
     /// The one step that is safe for a replica, if any.
@@ -253,16 +205,17 @@ impl State {
         shard: &Shard,
         replica: &Replica,
     ) -> Option<ReplicaStep> {
-        let session = || self.node(&replica.node)?.session;
-        let leads = || session().is_some_and(|it| self.by_id(id).holder() == Some(it));
+        let session = || self.sessions.node(&replica.node)?.session;
+        let leads =
+            || session().is_some_and(|session| self.groups.by_id(id).holder() == Some(session));
         let withdraws = || matches!(self.standing_for(id, &replica.node), Some((_, true)));
         // Until a successor leads, the last leader may have the only current copy.
-        let group = self.by_id(id);
-        let led_last = !self.has_replica_set(id)
+        let group = self.groups.by_id(id);
+        let led_last = !self.shards.has_replica_set(id)
             && group.holder_last.as_ref() == Some(&replica.node)
             && session().is_some();
         let is_needed =
-            led_last && (group.history.last()).is_some_and(|it| it.activated_at.is_none());
+            led_last && (group.history.last()).is_some_and(|past| past.activated_at.is_none());
         let may_go = || {
             !is_needed
                 && self.has_enough_without(id, shard, &replica.node)
@@ -285,19 +238,16 @@ impl State {
     /// own. A restored set gives up none: what it lists may be out of date.
     pub(super) fn has_enough_without(&self, id: GroupId, shard: &Shard, node: &NodeName) -> bool {
         let can_lead = |replica: &&Replica| {
-            let standing = self.standing_for(id, &replica.node);
-            self.is_open(&replica.node)
-                && self.condition_of(&replica.node) == Condition::Well
-                && !self.may_be_restarted(&replica.node)
-                && !self.is_outsider(id, &replica.node)
-                && standing.is_some_and(|(session, withdraws)| {
-                    !withdraws && self.unrevoked(session).is_ok()
-                })
+            let facts = self
+                .group_reader()
+                .contender_on(self.groups.by_id(id), &replica.node);
+            facts.is_some_and(|facts| facts.may(Purpose::CoverForCopy))
         };
-        let others = shard.replicas.iter().filter(|it| {
-            matches!(it.phase, ReplicaPhase::Hosted | ReplicaPhase::Surplus) && it.node != *node
+        let others = shard.replicas.iter().filter(|replica| {
+            matches!(replica.phase, ReplicaPhase::Hosted | ReplicaPhase::Surplus)
+                && replica.node != *node
         });
-        let needed = self.replicas_needed(shard);
+        let needed = self.shards.replicas_needed(shard);
         // The first count spares most moving shards the look-ups of the second.
         others.clone().count() >= needed
             && others.filter(can_lead).count() >= needed
@@ -305,17 +255,106 @@ impl State {
     }
 
     pub(super) fn is_open(&self, node: &NodeName) -> bool {
-        self.node(node)
-            .is_some_and(|it| it.admission == NodeAdmission::Open)
+        self.sessions
+            .node(node)
+            .is_some_and(|node| node.admission == NodeAdmission::Open)
     }
 
     /// Whether a node still needs its copy of a shard to split the upper half off.
     fn is_splitting_on(&self, id: GroupId, node: &NodeName) -> bool {
-        let linked = self.shards.index.linked_to(&self.by_id(id).key.name);
-        let mut halves = linked.map(|other| &self.shards.shards[&other]);
-        let loads =
-            |it: &Replica| it.node == *node && matches!(it.phase, ReplicaPhase::Loading { .. });
+        let linked = self.shards.index.linked_to(&self.groups.by_id(id).key.name);
+        let mut halves = linked.map(|other| &self.shards.by_id[&other]);
+        let loads = |replica: &Replica| {
+            replica.node == *node && matches!(replica.phase, ReplicaPhase::Loading { .. })
+        };
         halves.any(|half| half.split_from.is_some() && half.replicas.iter().any(loads))
+    }
+
+    /// The node that is to take over a merging shard, once both are on the same nodes.
+    pub(super) fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
+        let leader = |name: &GroupName| {
+            let group = self
+                .groups
+                .get(name)
+                .filter(|group| group.phase == Phase::Active)?;
+            group.tenure.as_ref()?.node.clone()
+        };
+        let shard = self.shard(name)?;
+        let to = leader(shard.merges_into.as_ref()?)?;
+        (shard.is_hosted() && self.groups.get(name)?.pending.is_none() && leader(name)? != to)
+            .then_some(to)
+    }
+}
+
+impl ShardWriter<'_> {
+    /// Takes an action if its preconditions hold, and says whether they did.
+    pub(super) fn apply_shard_action(
+        &mut self,
+        cx: &mut Context<'_>,
+        action: &ShardAction,
+    ) -> bool {
+        let is_taken = match action {
+            ShardAction::Assign { shard, from, to } => self.assign(cx, shard, from, to),
+            ShardAction::Replica { shard, node, step } => self.step_replica(cx, shard, node, *step),
+            ShardAction::Unite { shard } => self.reader().merge_leader(shard).is_some_and(|to| {
+                self.group_writer()
+                    .transfer(cx, shard, Some(&to), TransferMode::Handover)
+                    .is_ok()
+            }),
+            ShardAction::CancelMerge { shard } => self.cancel_merge(cx, shard),
+            ShardAction::ForgetHost { node } => {
+                let is_away = self
+                    .shards
+                    .hosts
+                    .get(node)
+                    .is_some_and(|host| host.away_since.is_some());
+                let is_idle = is_away && !self.shards.index.has_replicas(node);
+                if is_idle {
+                    Arc::make_mut(self.shards).forget_host(node);
+                }
+                is_idle
+            }
+            ShardAction::Set { shard, step } => {
+                let id = self.reader().find_shard(shard).map(|(id, _)| id);
+                id.is_ok_and(|id| self.step_set(cx, id, step))
+            }
+            ShardAction::Placed { set, seen, at } => {
+                let fits = self.shards.sets.contains_key(set)
+                    && *seen <= self.now.revision
+                    && *at <= self.now.time;
+                if fits {
+                    self.close_requests(set, *seen, *at);
+                }
+                fits
+            }
+        };
+        cx.changed |= is_taken;
+        is_taken
+    }
+
+    fn assign(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        from: &[NodeName],
+        to: &[NodeName],
+    ) -> bool {
+        let Ok((id, shard)) = self.reader().find_shard(name) else {
+            return false;
+        };
+        if !shard.wanted().eq(from) || !self.reader().may_assign(id, shard, to) {
+            // The rest of the plan counted on this move.
+            self.request_placement(cx, &shard.set.clone(), Trigger::Order);
+            return false;
+        }
+        let now = self.now.time;
+        let needed = self.reader().needed_copies(id, shard);
+        self.edit_shard(cx, id, |shard| reassign(shard, to, &needed, now));
+        if self.shards.has_replica_set(id) {
+            self.align_phases(cx, id);
+        }
+        self.finish_split(cx, id);
+        true
     }
 
     fn step_replica(
@@ -325,28 +364,31 @@ impl State {
         node: &NodeName,
         step: ReplicaStep,
     ) -> bool {
-        let Ok((id, shard)) = self.find_shard(name) else {
+        let Ok((id, shard)) = self.reader().find_shard(name) else {
             return false;
         };
-        let is_meant =
-            |it: &Replica| it.node == *node && self.safe_step(id, shard, it) == Some(step);
+        let is_meant = |replica: &Replica| {
+            replica.node == *node && self.reader().safe_step(id, shard, replica) == Some(step)
+        };
         let Some(at) = shard.replicas.iter().position(is_meant) else {
             return false;
         };
         let set = shard.set.clone();
         let phase = match step {
             ReplicaStep::Load => Some(ReplicaPhase::Loading {
-                since: self.cluster_time,
+                since: self.now.time,
             }),
             ReplicaStep::Retire | ReplicaStep::Remove => {
-                if let Some((session, _)) = self.standing_for(id, node) {
-                    self.withdraw_one(cx, session, id);
+                if let Some((session, _)) = self.reader().standing_for(id, node) {
+                    self.group_writer().withdraw(cx, session, id);
                 }
-                self.standing_for(id, node).map(|_| ReplicaPhase::Leaving)
+                self.reader()
+                    .standing_for(id, node)
+                    .map(|_| ReplicaPhase::Leaving)
             }
             ReplicaStep::Keep => {
-                self.keep_contender(cx, id, node);
-                self.resume_drain(cx, id, node);
+                self.group_writer().keep_contender(cx, id, node);
+                self.group_writer().resume_drain(cx, id, node);
                 Some(ReplicaPhase::Surplus)
             }
         };
@@ -366,10 +408,10 @@ impl State {
     ///
     /// This cannot wait for the planner: the node may be elected at once and take writes, and a
     /// replica that counts as loading may be dropped.
-    pub(crate) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+    pub(super) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         self.stop_leaving(cx, id, node);
-        match self.planned_replica(id, node) {
-            Some((at, ReplicaPhase::Loading { .. })) if !self.has_replica_set(id) => {
+        match self.shards.planned_replica(self.now, id, node) {
+            Some((at, ReplicaPhase::Loading { .. })) if !self.shards.has_replica_set(id) => {
                 self.edit_shard(cx, id, |shard| {
                     shard.replicas[at].phase = ReplicaPhase::Hosted;
                 });
@@ -384,71 +426,43 @@ impl State {
     /// Makes a leaving replica surplus again, because its node contends or withdraws by itself.
     /// Otherwise `Keep` could undo the node's own withdrawal.
     pub(crate) fn stop_leaving(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        if let Some((at, ReplicaPhase::Leaving)) = self.planned_replica(id, node) {
+        if let Some((at, ReplicaPhase::Leaving)) = self.shards.planned_replica(self.now, id, node) {
             self.edit_shard(cx, id, |shard| {
                 shard.replicas[at].phase = ReplicaPhase::Surplus;
             });
-            self.request_placement(cx, &self.shards.shards[&id].set.clone(), Trigger::Hosts);
+            self.request_placement(cx, &self.shards.by_id[&id].set.clone(), Trigger::Hosts);
         }
     }
 
     /// Keeps the leaving replica of a leader that releases, if the others cannot stand in after
     /// all. This cannot wait for the planner: the release elects the next leader.
     pub(crate) fn keep_needed_leader(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let group = self.by_id(id);
-        let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-        if let Some(node) = leader.filter(|it| self.is_leaving(id, it)).cloned() {
+        let group = self.groups.by_id(id);
+        let leader = group.holder_node();
+        if let Some(node) = leader
+            .filter(|node| self.shards.is_leaving(self.now, id, node))
+            .cloned()
+        {
             self.step_replica(cx, &group.key.name.clone(), &node, ReplicaStep::Keep);
         }
     }
 
-    /// Whether a node's replica waits for the planner to remove it or to keep it.
-    pub(crate) fn is_leaving(&self, id: GroupId, node: &NodeName) -> bool {
-        matches!(
-            self.planned_replica(id, node),
-            Some((_, ReplicaPhase::Leaving))
-        )
-    }
-
-    /// The position and phase of a node's replica, at a level that has planners.
-    fn planned_replica(&self, id: GroupId, node: &NodeName) -> Option<(usize, ReplicaPhase)> {
-        let shard = self
-            .shards
-            .shards
-            .get(&id)
-            .filter(|_| self.has(Rule::Planners))?;
-        let at = shard.replicas.iter().position(|it| it.node == *node)?;
-        Some((at, shard.replicas[at].phase))
-    }
-
     fn finish_split(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let shard = &self.shards.shards[&id];
-        if shard.split_from.is_some() && !shard.is_moving() && !self.has_replica_set(id) {
+        let shard = &self.shards.by_id[&id];
+        if shard.split_from.is_some() && !shard.is_moving() && !self.shards.has_replica_set(id) {
             self.request_placement(cx, &shard.set.clone(), Trigger::Hosts);
             self.edit_shard(cx, id, |shard| shard.split_from = None);
         }
     }
 
-    /// The node that is to take over a merging shard, once both are on the same nodes.
-    pub(super) fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
-        let leader = |name: &GroupName| {
-            let group = self.group(name).filter(|it| it.phase == Phase::Active)?;
-            group.tenure.as_ref()?.node.clone()
-        };
-        let shard = self.shard(name)?;
-        let to = leader(shard.merges_into.as_ref()?)?;
-        (shard.is_hosted() && self.group(name)?.pending.is_none() && leader(name)? != to)
-            .then_some(to)
-    }
-
     fn cancel_merge(&mut self, cx: &mut Context<'_>, name: &GroupName) -> bool {
-        let Ok((id, shard)) = self.find_shard(name) else {
+        let Ok((id, shard)) = self.reader().find_shard(name) else {
             return false;
         };
         let spec = &self.shards.sets[&shard.set].spec;
         let is_lost = |node| {
-            self.shards.hosts.get(node).is_some_and(|it| {
-                it.is_lost(spec, self.cluster_time) || !self.may_host_set(node, &shard.set)
+            self.shards.hosts.get(node).is_some_and(|host| {
+                host.is_lost(spec, self.now.time) || !self.nodes().may_host_set(node, &shard.set)
             })
         };
         // With fewer replicas nobody can be elected, and a merging shard gets no more.
@@ -458,7 +472,7 @@ impl State {
         };
         let is_stuck = shard.wanted().count() < needed as usize
             || shard.wanted().any(is_lost)
-            || self.is_giving_over(id);
+            || self.reader().is_giving_over(id);
         let is_due = shard.merges_into.is_some() && is_stuck;
         if is_due {
             self.call_off_merge(cx, id);
@@ -467,7 +481,7 @@ impl State {
     }
 
     pub(super) fn call_off_merge(&mut self, cx: &mut Context<'_>, upper: GroupId) {
-        self.request_placement(cx, &self.shards.shards[&upper].set.clone(), Trigger::Hosts);
+        self.request_placement(cx, &self.shards.by_id[&upper].set.clone(), Trigger::Hosts);
         self.drop_change(cx, upper);
         self.edit_shard(cx, upper, |shard| shard.merges_into = None);
     }
@@ -482,9 +496,9 @@ fn reassign(shard: &mut Shard, wanted: &[NodeName], needed: &[NodeName], now: Cl
     } else {
         Loading { since: now }
     };
-    shard
-        .replicas
-        .retain(|it| it.has_data() || wanted.contains(&it.node) || needed.contains(&it.node));
+    shard.replicas.retain(|replica| {
+        replica.has_data() || wanted.contains(&replica.node) || needed.contains(&replica.node)
+    });
     for replica in &mut shard.replicas {
         replica.phase = match (replica.phase, wanted.contains(&replica.node)) {
             (Hosted | Loading { .. } | Planned, false) => Surplus,
@@ -493,7 +507,7 @@ fn reassign(shard: &mut Shard, wanted: &[NodeName], needed: &[NodeName], now: Cl
         };
     }
     for node in wanted {
-        if !shard.replicas.iter().any(|it| it.node == *node) {
+        if shard.replica_on(node).is_none() {
             shard.replicas.push(Replica {
                 node: node.clone(),
                 phase,

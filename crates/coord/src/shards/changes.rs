@@ -10,11 +10,11 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::requests::Trigger;
-use super::{Replica, ReplicaPhase, Shard};
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::state::State;
+use crate::groups::shard_facts::ShardFacts;
+use crate::shards::requests::Trigger;
+use crate::shards::{Replica, ReplicaPhase, Shard, ShardReader, ShardStore, ShardWriter};
 
 /// A split or merge is called off after so many tries. Each stops its slots, and copies their keys.
 const GIVES_MAX: u8 = 3;
@@ -41,43 +41,26 @@ pub enum SetStep {
     CancelSplit,
 }
 
-impl State {
-    /// Takes a step if its preconditions hold, and says whether they did.
-    pub(super) fn step_set(&mut self, cx: &mut Context<'_>, id: GroupId, step: &SetStep) -> bool {
-        let Some(membership) = self.membership_of(id) else {
-            return false;
-        };
-        let is_free = membership.change.is_none() && self.by_id(id).phase.is_believed();
-        let change = match step {
-            SetStep::Cancel => return self.drop_change(cx, id),
-            SetStep::CancelSplit => return self.cancel_split(cx, id),
-            _ if !is_free => None,
-            SetStep::HandOver(to) => return self.hand_over(cx, id, to),
-            SetStep::Add(node) => self.with_member(id, node),
-            SetStep::Remove(node) => self.without_member(id, node),
-            SetStep::Acks => {
-                let next = self.next_set(id, membership.set.members.clone());
-                let fits = next != membership.set && !self.lacks_copies(id, &next);
-                fits.then_some(SetChange::Members(next))
-            }
-            SetStep::Give(to) => self.begin_giving(cx, id, to),
-        };
-        let Some(change) = change else {
-            return false;
-        };
-        let (version, now) = (self.revision_next(), self.cluster_time);
-        self.edit_membership(cx, id, |membership| {
-            if matches!(change, SetChange::Give { .. }) {
-                membership.gives = membership.gives.saturating_add(1);
-            }
-            membership.change = Some((change, now));
-            membership.version = version;
-        });
-        true
+impl ShardStore {
+    fn members_except(&self, id: GroupId, node: &NodeName) -> Vec<Member> {
+        let members = self.membership_of(id).into_iter();
+        let members = members.flat_map(|membership| &membership.set.members);
+        members
+            .filter(|member| member.node != *node)
+            .cloned()
+            .collect()
     }
 
-    pub(super) fn leader_of(&self, id: GroupId) -> Option<&NodeName> {
-        let group = self.by_id(id);
+    /// When a shard's split or merge is called off.
+    pub(super) fn giving_deadline(&self, id: GroupId) -> Option<ClusterTime> {
+        let since = self.membership_of(id)?.progressed_at;
+        Some(since.plus_ms(self.progress_timeout_ms(id)))
+    }
+}
+
+impl<'a> ShardReader<'a> {
+    pub(super) fn leader_of(&self, id: GroupId) -> Option<&'a NodeName> {
+        let group = self.groups.by_id(id);
         let tenure = group.tenure.as_ref().filter(|_| group.phase.is_believed());
         tenure?.node.as_ref()
     }
@@ -85,18 +68,25 @@ impl State {
     /// `acks` follows the spec only once the set has its size. On the way it is a majority of the
     /// members, within its old and new value, so that a set that stops halfway survives failures.
     fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
-        let shard = &self.shards.shards[&id];
+        let shard = &self.shards.by_id[&id];
         let spec = &self.shards.sets[&shard.set].spec;
-        let current = self.membership_of(id).map_or(0, |it| it.set.acks);
+        let current = self
+            .shards
+            .membership_of(id)
+            .map_or(0, |membership| membership.set.acks);
         let (wanted, size) = (spec.acks(), spec.replicas as usize);
         // Count only members that stay, or a move's outgoing copy would raise `acks` for good.
-        let staying = (members.iter()).filter(|it| shard.wanted().any(|node| *node == it.node));
+        let staying =
+            (members.iter()).filter(|member| shard.wanted().any(|node| *node == member.node));
         let acks = match (wanted.cmp(&current), staying.count(), members.len()) {
             (Ordering::Greater, staying, _) if staying < size => {
                 (staying as u32 / 2).clamp(current, wanted)
             }
             (Ordering::Less, _, all) if all > size => {
-                let live = members.iter().filter(|it| self.stands(id, it)).count();
+                let live = members
+                    .iter()
+                    .filter(|member| self.stands(id, member))
+                    .count();
                 ((all / 2).min(live.saturating_sub(1)) as u32).clamp(wanted, current)
             }
             _ => wanted,
@@ -104,20 +94,14 @@ impl State {
         ReplicaSet::new(members, acks)
     }
 
-    fn members_except(&self, id: GroupId, node: &NodeName) -> Vec<Member> {
-        let members = self.membership_of(id).into_iter();
-        let members = members.flat_map(|it| &it.set.members);
-        members.filter(|it| it.node != *node).cloned().collect()
-    }
-
     /// A node's copy, if it has loaded and is to become a member.
     fn loaded_copy(&self, id: GroupId, replica: &Replica) -> Option<Member> {
         let node = &replica.node;
-        let copy = self.standing_copy(id, node).filter(|it| it.is_loaded)?;
+        let copy = self.standing_copy(id, node).filter(|copy| copy.is_loaded)?;
         let fits = matches!(replica.phase, ReplicaPhase::Loading { .. })
             && self.leader_of(id) != Some(node)
             // A step that has wiped a member may wait for its repair.
-            && (!self.is_restarting(node) || self.membership_of(id)?.set.member_on(node).is_some());
+            && (!self.nodes.facts(node).steps().is_restarting || self.shards.membership_of(id)?.set.member_on(node).is_some());
         fits.then(|| Member {
             node: node.clone(),
             data: copy.data,
@@ -125,27 +109,27 @@ impl State {
     }
 
     fn with_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
-        let shard = &self.shards.shards[&id];
+        let shard = &self.shards.by_id[&id];
         let with = |added: Vec<Member>| {
-            let mut members = self.membership_of(id)?.set.members.clone();
-            members.retain(|old| added.iter().all(|it| it.node != old.node));
+            let mut members = self.shards.membership_of(id)?.set.members.clone();
+            members.retain(|old| added.iter().all(|member| member.node != old.node));
             members.extend(added);
             self.change_to(id, members)
         };
         let all = shard
             .replicas
             .iter()
-            .filter_map(|it| self.loaded_copy(id, it));
+            .filter_map(|replica| self.loaded_copy(id, replica));
         with(vec![self.loaded_copy(id, shard.replica_on(node)?)?]).or_else(|| with(all.collect()))
     }
 
     fn without_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
-        let shard = &self.shards.shards[&id];
-        let is_member = self.membership_of(id)?.set.member_on(node).is_some();
-        let next = self.next_set(id, self.members_except(id, node));
+        let shard = &self.shards.by_id[&id];
+        let is_member = self.shards.membership_of(id)?.set.member_on(node).is_some();
+        let next = self.next_set(id, self.shards.members_except(id, node));
         let spec = &self.shards.sets[&shard.set].spec;
         let is_lost = self.standing_copy(id, node).is_some()
-            || (self.shards.hosts.get(node)).is_none_or(|it| it.is_gone(spec, self.cluster_time));
+            || (self.shards.hosts.get(node)).is_none_or(|host| host.is_gone(spec, self.now.time));
         // A copy that is lost or replaced only raises the number of answers that a poll needs. One
         // whose node restarts is needed until its replacement has loaded.
         let is_dead_weight = is_member
@@ -165,71 +149,30 @@ impl State {
     /// Whether a member can leave the set although its copy may have to stay. A cordon elsewhere
     /// must not keep two members in one zone.
     pub(super) fn is_replaced(&self, id: GroupId, node: &NodeName) -> bool {
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
-        let others = self.members_except(id, node);
+        let spec = &self.shards.sets[&self.shards.by_id[&id].set].spec;
+        let others = self.shards.members_except(id, node);
         self.stands_as_member(id, node)
             && others.len() >= spec.replicas as usize
-            && others
-                .iter()
-                .all(|it| self.stands(id, it) && !self.may_be_restarted(&it.node))
-            && others.iter().any(|it| self.is_open(&it.node))
-    }
-
-    fn hand_over(&mut self, cx: &mut Context<'_>, id: GroupId, to: &NodeName) -> bool {
-        let (shard, group) = (&self.shards.shards[&id], self.by_id(id));
-        let leader = self.leader_of(id).and_then(|node| shard.replica_on(node));
-        let fits = group.phase == Phase::Active
-            && group.pending.is_none()
-            && leader.is_some_and(|it| !it.is_wanted() && it.node != *to);
-        let name = group.key.name.clone();
-        fits && (self.transfer(cx, &name, Some(to), TransferMode::Handover)).is_ok()
-    }
-
-    fn begin_giving(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        to: &GroupName,
-    ) -> Option<SetChange> {
-        let (other, receiver) = self.find_shard(to).ok()?;
-        let (giver, key) = (&self.shards.shards[&id], self.shard_key(other)?);
-        if self.shards.sets[&giver.set].is_restored {
-            // The nodes may have finished this after the snapshot, and written more since.
-            return None;
-        }
-        let (slots, token) = if giver.merges_into.as_ref() == Some(to) {
-            let is_united = self.leader_of(other) == self.leader_of(id)
-                && giver.is_hosted()
-                && receiver.is_hosted()
-                // It would be cancelled and retried, and each try copies the whole shard.
-                && self.can_take_keys(id, other, &self.membership_of(other)?.set);
-            (
-                is_united.then_some(giver.slots)?,
-                self.by_id(other).token_last,
-            )
-        } else if receiver.split_from.as_ref() == Some(&self.by_id(id).key.name) {
-            let (slots, set) = (receiver.slots, self.first_set_of_half(id, other)?);
-            self.edit_membership(cx, other, |membership| membership.set = set);
-            // Each attempt has a token of its own, below those of the new shard's tenures.
-            (slots, FencingToken(self.revision_next().0))
-        } else {
-            return None;
-        };
-        Some(SetChange::Give {
-            slots,
-            to: key,
-            token,
-        })
+            && others.iter().all(|member| {
+                self.stands(id, member) && !self.nodes.facts(&member.node).steps().may_be_restarted
+            })
+            && others.iter().any(|member| self.is_open(&member.node))
     }
 
     /// The copies of a new half, once all stand.
     fn first_set_of_half(&self, parent: GroupId, half: GroupId) -> Option<ReplicaSet> {
-        let members = self.shards.shards[&half].replicas.iter().filter_map(|it| {
-            let data = self.standing_copy(half, &it.node)?.data;
-            let node = it.node.clone();
-            Some(Member { node, data })
-        });
-        let set = ReplicaSet::new(members.collect(), self.membership_of(parent)?.set.acks);
+        let members = self.shards.by_id[&half]
+            .replicas
+            .iter()
+            .filter_map(|replica| {
+                let data = self.standing_copy(half, &replica.node)?.data;
+                let node = replica.node.clone();
+                Some(Member { node, data })
+            });
+        let set = ReplicaSet::new(
+            members.collect(),
+            self.shards.membership_of(parent)?.set.acks,
+        );
         set.member_on(self.leader_of(parent)?)?;
         let fits = self.can_take_keys(parent, half, &set) && !self.would_lack_leader(half);
         fits.then_some(set)
@@ -240,34 +183,36 @@ impl State {
         let mut room = 0;
         for node in shard
             .wanted()
-            .filter(|it| self.is_open(it))
-            .filter_map(|it| self.node(it))
+            .filter(|node| self.is_open(node))
+            .filter_map(|node| self.sessions.node(node))
         {
             if node.spec.max_tenures == 0 {
                 return true;
             }
             room += (node.spec.max_tenures).saturating_sub(node.load.tenures + node.load.incoming);
         }
-        let theirs = shard.wanted().flat_map(|it| self.shards.index.on_node(it));
+        let theirs = shard
+            .wanted()
+            .flat_map(|node| self.shards.index.on_node(node));
         let unled: BTreeSet<_> = theirs
-            .filter(|id| self.by_id(*id).holder().is_none())
+            .filter(|id| self.groups.by_id(*id).holder().is_none())
             .collect();
         room as usize >= unled.len() + more
     }
 
     /// Whether the slots of a split's new half would have no leader.
     fn would_lack_leader(&self, taker: GroupId) -> bool {
-        let shard = &self.shards.shards[&taker];
+        let shard = &self.shards.by_id[&taker];
         shard.split_from.is_some() && !self.has_room_to_lead(shard, 0)
     }
 
     /// Whether all copies of the taker's `set` are there, one beside each of the giver's. A node
     /// drops the keys from their old shard afterwards, so it needs them in the new one first.
     fn can_take_keys(&self, giver: GroupId, taker: GroupId, set: &ReplicaSet) -> bool {
-        let mut nodes = self.shards.shards[&giver].wanted();
+        let mut nodes = self.shards.by_id[&giver].wanted();
         nodes.all(|node| set.member_on(node).is_some())
             && set.members.len() > set.acks as usize
-            && set.members.iter().all(|it| self.stands(taker, it))
+            && set.members.iter().all(|member| self.stands(taker, member))
     }
 
     fn stands(&self, id: GroupId, member: &Member) -> bool {
@@ -277,7 +222,7 @@ impl State {
 
     /// Whether too few of a set's copies are there to acknowledge a write.
     fn lacks_copies(&self, id: GroupId, set: &ReplicaSet) -> bool {
-        let standing = set.members.iter().filter(|it| self.stands(id, it));
+        let standing = set.members.iter().filter(|member| self.stands(id, member));
         standing.count() < set.members.len().min(set.acks as usize + 1)
     }
 
@@ -287,23 +232,36 @@ impl State {
         let is_lost = |member: &Member| match self.standing_copy(id, &member.node) {
             Some(copy) => copy.data != member.data,
             None => {
-                let replica = self.shards.shards[&id].replica_on(&member.node);
-                replica.is_none_or(|it| !it.is_wanted())
+                let replica = self.shards.by_id[&id].replica_on(&member.node);
+                replica.is_none_or(|replica| !replica.is_wanted())
             }
         };
-        let kept = members.iter().filter(|it| !is_lost(it)).cloned().collect();
-        let mut sets = [members, kept].into_iter().map(|it| self.next_set(id, it));
-        let next = sets.find(|it| !self.lacks_copies(id, it));
+        let kept = members
+            .iter()
+            .filter(|member| !is_lost(member))
+            .cloned()
+            .collect();
+        let mut sets = [members, kept]
+            .into_iter()
+            .map(|members| self.next_set(id, members));
+        let next = sets.find(|set| !self.lacks_copies(id, set));
         next.map(SetChange::Members)
     }
 
     /// Whether the leader cannot confirm the change as things stand.
     pub(super) fn is_change_hopeless(&self, id: GroupId) -> bool {
-        match self.membership_of(id).and_then(|it| it.change.as_ref()) {
+        match self
+            .shards
+            .membership_of(id)
+            .and_then(|membership| membership.change.as_ref())
+        {
             Some((SetChange::Members(next), _)) => self.lacks_copies(id, next),
             Some((SetChange::Give { to, token, .. }, _)) => {
                 self.receiver(&to.name, *token).is_none_or(|other| {
-                    let set = self.membership_of(other).map(|it| &it.set);
+                    let set = self
+                        .shards
+                        .membership_of(other)
+                        .map(|membership| &membership.set);
                     set.is_none_or(|set| !self.can_take_keys(id, other, set))
                 })
             }
@@ -311,17 +269,140 @@ impl State {
         }
     }
 
+    /// The shard that gives slots away in the split that makes this shard, or the merge that ends
+    /// it.
+    pub(super) fn giver_for(&self, id: GroupId) -> Option<GroupId> {
+        let shard = &self.shards.by_id[&id];
+        let parent = shard
+            .split_from
+            .as_ref()
+            .and_then(|name| self.groups.id_of(name));
+        parent.or(shard.merges_into.as_ref().map(|_| id))
+    }
+
+    /// Whether a shard's split or merge is overdue or has failed too often, or a restore has made
+    /// its outcome unknown.
+    pub(super) fn is_giving_over(&self, id: GroupId) -> bool {
+        let is_restored = self.shards.sets[&self.shards.by_id[&id].set].is_restored;
+        let has_failed = (self.shards.membership_of(id)).is_some_and(|membership| {
+            membership.gives >= GIVES_MAX
+                && !matches!(membership.change, Some((SetChange::Give { .. }, _)))
+        });
+        self.shards
+            .giving_deadline(id)
+            .is_some_and(|at| is_restored || has_failed || at <= self.now.time)
+    }
+
+    /// The shard that takes slots, while it is still filled under this token.
+    fn receiver(&self, name: &GroupName, token: FencingToken) -> Option<GroupId> {
+        let (id, shard) = self.find_shard(name).ok()?;
+        let group = self.groups.by_id(id);
+        let is_led = group.phase.is_believed() && group.token_last == token;
+        (shard.split_from.is_some() || is_led).then_some(id)
+    }
+}
+
+impl ShardWriter<'_> {
+    /// Takes a step if its preconditions hold, and says whether they did.
+    pub(super) fn step_set(&mut self, cx: &mut Context<'_>, id: GroupId, step: &SetStep) -> bool {
+        let Some(membership) = self.shards.membership_of(id) else {
+            return false;
+        };
+        let is_free = membership.change.is_none() && self.groups.by_id(id).phase.is_believed();
+        let change = match step {
+            SetStep::Cancel => return self.drop_change(cx, id),
+            SetStep::CancelSplit => return self.cancel_split(cx, id),
+            _ if !is_free => None,
+            SetStep::HandOver(to) => return self.hand_over(cx, id, to),
+            SetStep::Add(node) => self.reader().with_member(id, node),
+            SetStep::Remove(node) => self.reader().without_member(id, node),
+            SetStep::Acks => {
+                let next = self.reader().next_set(id, membership.set.members.clone());
+                let fits = next != membership.set && !self.reader().lacks_copies(id, &next);
+                fits.then_some(SetChange::Members(next))
+            }
+            SetStep::Give(to) => self.begin_giving(cx, id, to),
+        };
+        let Some(change) = change else {
+            return false;
+        };
+        let (version, now) = (self.now.revision_next(), self.now.time);
+        self.edit_membership(cx, id, |membership| {
+            if matches!(change, SetChange::Give { .. }) {
+                membership.gives = membership.gives.saturating_add(1);
+            }
+            membership.change = Some((change, now));
+            membership.version = version;
+        });
+        true
+    }
+
+    fn hand_over(&mut self, cx: &mut Context<'_>, id: GroupId, to: &NodeName) -> bool {
+        let (shard, group) = (&self.shards.by_id[&id], self.groups.by_id(id));
+        let leader = self
+            .reader()
+            .leader_of(id)
+            .and_then(|node| shard.replica_on(node));
+        let fits = group.phase == Phase::Active
+            && group.pending.is_none()
+            && leader.is_some_and(|replica| !replica.is_wanted() && replica.node != *to);
+        let name = group.key.name.clone();
+        fits && (self
+            .group_writer()
+            .transfer(cx, &name, Some(to), TransferMode::Handover))
+        .is_ok()
+    }
+
+    fn begin_giving(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        to: &GroupName,
+    ) -> Option<SetChange> {
+        let (other, receiver) = self.reader().find_shard(to).ok()?;
+        let (giver, key) = (&self.shards.by_id[&id], self.reader().shard_key(other)?);
+        if self.shards.sets[&giver.set].is_restored {
+            // The nodes may have finished this after the snapshot, and written more since.
+            return None;
+        }
+        let (slots, token) = if giver.merges_into.as_ref() == Some(to) {
+            let is_united = self.reader().leader_of(other) == self.reader().leader_of(id)
+                && giver.is_hosted()
+                && receiver.is_hosted()
+                // It would be cancelled and retried, and each try copies the whole shard.
+                && self.reader().can_take_keys(id, other, &self.shards.membership_of(other)?.set);
+            (
+                is_united.then_some(giver.slots)?,
+                self.groups.by_id(other).token_last,
+            )
+        } else if receiver.split_from.as_ref() == Some(&self.groups.by_id(id).key.name) {
+            let (slots, set) = (receiver.slots, self.reader().first_set_of_half(id, other)?);
+            self.edit_membership(cx, other, |membership| membership.set = set);
+            // Each attempt has a token of its own, below those of the new shard's tenures.
+            (slots, FencingToken(self.now.revision_next().0))
+        } else {
+            return None;
+        };
+        Some(SetChange::Give {
+            slots,
+            to: key,
+            token,
+        })
+    }
+
     /// Starts the time that a shard has for a split or a merge.
     pub(super) fn note_resharding(&mut self, cx: &mut Context<'_>, giver: GroupId) {
-        if self.has_replica_set(giver) {
-            let now = self.cluster_time;
-            self.edit_membership(cx, giver, |it| (it.progressed_at, it.gives) = (now, 0));
+        if self.shards.has_replica_set(giver) {
+            let now = self.now.time;
+            self.edit_membership(cx, giver, |membership| {
+                (membership.progressed_at, membership.gives) = (now, 0);
+            });
         }
     }
 
     /// Restarts the time of a split or a merge, because its leader has got further.
     pub(super) fn note_giving_progress(&mut self, cx: &mut Context<'_>, giver: GroupId) {
-        let now = self.cluster_time;
+        let now = self.now.time;
         self.edit_membership(cx, giver, |membership| {
             if let Some((SetChange::Give { .. }, since)) = &mut membership.change {
                 (*since, membership.progressed_at) = (now, now);
@@ -329,51 +410,22 @@ impl State {
         });
     }
 
-    /// When a shard's split or merge is called off.
-    pub(super) fn giving_deadline(&self, id: GroupId) -> Option<ClusterTime> {
-        let since = self.membership_of(id)?.progressed_at;
-        Some(since.plus_ms(self.progress_timeout_ms(id)))
-    }
-
-    /// The shard that gives slots away in the split that makes this shard, or the merge that ends
-    /// it.
-    pub(super) fn giver_for(&self, id: GroupId) -> Option<GroupId> {
-        let shard = &self.shards.shards[&id];
-        let parent = shard.split_from.as_ref().and_then(|it| self.group_id(it));
-        parent.or(shard.merges_into.as_ref().map(|_| id))
-    }
-
-    /// Whether a shard's split or merge is overdue or has failed too often, or a restore has made
-    /// its outcome unknown.
-    pub(super) fn is_giving_over(&self, id: GroupId) -> bool {
-        let is_restored = self.shards.sets[&self.shards.shards[&id].set].is_restored;
-        let has_failed = (self.membership_of(id)).is_some_and(|it| {
-            it.gives >= GIVES_MAX && !matches!(it.change, Some((SetChange::Give { .. }, _)))
-        });
-        self.giving_deadline(id)
-            .is_some_and(|at| is_restored || has_failed || at <= self.cluster_time)
-    }
-
-    /// The shard that takes slots, while it is still filled under this token.
-    fn receiver(&self, name: &GroupName, token: FencingToken) -> Option<GroupId> {
-        let (id, shard) = self.find_shard(name).ok()?;
-        let group = self.by_id(id);
-        let is_led = group.phase.is_believed() && group.token_last == token;
-        (shard.split_from.is_some() || is_led).then_some(id)
-    }
-
     /// Withdraws the pending change. A confirmation that is on its way then names an old version.
     pub(super) fn drop_change(&mut self, cx: &mut Context<'_>, id: GroupId) -> bool {
-        let Some((change, _)) = self.membership_of(id).and_then(|it| it.change.clone()) else {
+        let Some((change, _)) = self
+            .shards
+            .membership_of(id)
+            .and_then(|membership| membership.change.clone())
+        else {
             return false;
         };
-        let version = self.revision_next();
+        let version = self.now.revision_next();
         self.edit_membership(cx, id, |membership| {
             membership.change = None;
             membership.version = version;
         });
         if let SetChange::Give { to, .. } = change
-            && let Ok((other, receiver)) = self.find_shard(&to.name)
+            && let Ok((other, receiver)) = self.reader().find_shard(&to.name)
         {
             let is_half = receiver.split_from.is_some();
             self.edit_membership(cx, other, |receiver| {
@@ -389,16 +441,20 @@ impl State {
     }
 
     /// A shard got a leader or lost it. A change ends with the tenure that was to confirm it.
-    pub(crate) fn on_leader_changed(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        if self.has_replica_set(id) {
+    pub(super) fn on_leader_changed(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        if self.shards.has_replica_set(id) {
             self.drop_change(cx, id);
             cx.reassigned.insert(id);
         }
     }
 
     pub(super) fn cancel_split(&mut self, cx: &mut Context<'_>, half: GroupId) -> bool {
-        let shard = &self.shards.shards[&half];
-        let Some(parent) = shard.split_from.as_ref().and_then(|it| self.group_id(it)) else {
+        let shard = &self.shards.by_id[&half];
+        let Some(parent) = shard
+            .split_from
+            .as_ref()
+            .and_then(|name| self.groups.id_of(name))
+        else {
             return false;
         };
         let set = shard.set.clone();
@@ -416,12 +472,15 @@ impl State {
         session: SessionId,
         version: Revision,
     ) {
-        let current = self.membership_of(id).filter(|it| it.version == version);
-        let change = current.and_then(|it| it.change.clone());
-        match change.filter(|_| self.by_id(id).holder() == Some(session)) {
+        let current = self
+            .shards
+            .membership_of(id)
+            .filter(|membership| membership.version == version);
+        let change = current.and_then(|membership| membership.change.clone());
+        match change.filter(|_| self.groups.by_id(id).holder() == Some(session)) {
             Some((SetChange::Members(next), _)) => {
                 self.drop_change(cx, id);
-                let revision = self.revision_next();
+                let revision = self.now.revision_next();
                 self.edit_membership(cx, id, |membership| {
                     for member in &membership.set.members {
                         // A copy that leaves stops following, and has to load before it returns.
@@ -437,11 +496,13 @@ impl State {
                 self.align_phases(cx, id);
                 // A successor may have become possible, or impossible.
                 cx.dirty.insert(id);
-                self.rebalance_leaders();
+                self.groups.rebalance_leaders();
             }
             Some((SetChange::Give { slots, to, token }, _)) => {
-                match self.receiver(&to.name, token) {
-                    Some(other) if self.would_lack_leader(other) => drop(self.drop_change(cx, id)),
+                match self.reader().receiver(&to.name, token) {
+                    Some(other) if self.reader().would_lack_leader(other) => {
+                        self.drop_change(cx, id);
+                    }
                     Some(other) => self.finish_giving(cx, id, other, slots),
                     None => {}
                 }
@@ -457,19 +518,23 @@ impl State {
         taker: GroupId,
         slots: Slots,
     ) {
-        let epoch = |id| self.membership_of(id).map_or(0, |it| it.epoch);
-        let (epoch, version) = (epoch(giver).max(epoch(taker)) + 1, self.revision_next());
-        let set = self.shards.shards[&giver].set.clone();
-        let is_split = self.shards.shards[&taker].split_from.is_some();
+        let epoch = |id| {
+            self.shards
+                .membership_of(id)
+                .map_or(0, |membership| membership.epoch)
+        };
+        let (epoch, version) = (epoch(giver).max(epoch(taker)) + 1, self.now.revision_next());
+        let set = self.shards.by_id[&giver].set.clone();
+        let is_split = self.shards.by_id[&taker].split_from.is_some();
         self.edit_membership(cx, taker, |membership| {
             membership.epoch = epoch;
             membership.version = version;
         });
         if is_split {
-            let leader = self.leader_of(giver).cloned();
+            let leader = self.reader().leader_of(giver).cloned();
             self.edit_shard(cx, taker, |half| half.split_from = None);
             self.edit_membership(cx, taker, |half| {
-                half.last_winner = leader.and_then(|it| half.set.member_on(&it).cloned());
+                half.last_winner = leader.and_then(|node| half.set.member_on(&node).cloned());
             });
             self.align_phases(cx, taker);
             cx.dirty.insert(taker);
@@ -482,7 +547,8 @@ impl State {
         } else {
             self.end_shard(cx, giver);
             // The slots' new owner needs a token above that of their old one.
-            self.stop_tenure(cx, taker, Cause::Ordered);
+            self.group_writer().stop_tenure(cx, taker, Cause::Ordered);
+            self.follow_groups(cx);
             self.edit_shard(cx, taker, |shard| shard.slots.to = slots.to);
         }
         self.request_placement(cx, &set, Trigger::Hosts);

@@ -7,15 +7,14 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::actions::ShardAction;
-use super::resize::Resize;
-use crate::access::permissions::Needs;
+use crate::command::permissions::Needs;
 use crate::command::{Envelope, Subcommand};
 use crate::context::Context;
 use crate::level::Rule;
-use crate::plan::actions_taken;
-use crate::reply::Outcome;
-use crate::state::State;
+use crate::reply::{Outcome, moving};
+use crate::shards::actions::ShardAction;
+use crate::shards::resize::Resize;
+use crate::shards::{ShardStore, ShardWriter};
 
 /// A command about shards. Positions are encoded: add variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,33 +109,41 @@ impl Subcommand for ShardCommand {
             Self::Resize(it) => it.set.as_str().len() + it.node.as_str().len(),
         }
     }
+}
 
-    fn effort(&self, state: &State) -> usize {
+impl ShardCommand {
+    /// Roughly how many shards it reads or changes.
+    pub(crate) fn effort(&self, shards: &ShardStore) -> usize {
         match self {
             Self::Planned(actions) => actions.len(),
             Self::Report { reports, .. } => reports.len(),
-            Self::HostReplicas { .. } | Self::AcceptLoss { .. } | Self::Resize(_) => {
-                state.shards.shards.len()
-            }
+            Self::HostReplicas { .. } | Self::AcceptLoss { .. } | Self::Resize(_) => shards.count(),
         }
     }
 
-    fn apply(&self, state: &mut State, cx: &mut Context<'_>, envelope: &Envelope) -> Outcome {
+    pub(crate) fn apply(
+        &self,
+        writer: &mut ShardWriter<'_>,
+        cx: &mut Context<'_>,
+        envelope: &Envelope,
+    ) -> Outcome {
         match self {
             Self::Planned(actions) => {
-                let taken = actions.iter().filter(|it| state.apply_shard_action(cx, it));
-                actions_taken(taken.count())
+                let taken = actions
+                    .iter()
+                    .filter(|action| writer.apply_shard_action(cx, action));
+                moving(taken.count())
             }
             Self::HostReplicas {
                 session,
                 set,
                 stored,
-            } => state.host_replicas(cx, envelope, *session, set, stored),
+            } => writer.host_replicas(cx, envelope, *session, set, stored),
             Self::Report { session, reports } => {
-                state.report_replicas(cx, &envelope.principal, *session, reports)
+                writer.report_replicas(cx, &envelope.principal, *session, reports)
             }
-            Self::AcceptLoss { name, seen } => state.accept_loss(cx, name, *seen),
-            Self::Resize(resize) => state.resize_set(cx, resize),
+            Self::AcceptLoss { name, seen } => writer.group_writer().accept_loss(cx, name, *seen),
+            Self::Resize(resize) => writer.resize_set(cx, resize),
         }
     }
 }

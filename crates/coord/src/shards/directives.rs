@@ -8,11 +8,13 @@ use quorate_types::{
     ShardLeader,
 };
 
-use super::{REPLICAS_MAX, Replica, ReplicaPhase, Shard, ShardStore};
 use crate::context::Context;
 use crate::event::Event;
 use crate::groups::GroupId;
-use crate::state::State;
+use crate::groups::shard_facts::ShardFacts;
+use crate::shards::{
+    REPLICAS_MAX, Replica, ReplicaPhase, Shard, ShardReader, ShardStore, ShardWriter,
+};
 
 impl ShardStore {
     /// Forgets a host, which keeps the files that it was still to delete.
@@ -26,16 +28,101 @@ impl ShardStore {
     }
 }
 
-impl State {
-    /// Whether a node's session hosts a set by `HostReplicas`.
-    pub(super) fn gets_directives(&self, node: &NodeName, set: &GroupName) -> bool {
-        let sets = self.shards.replica_sets.hosting.get(node);
+impl ShardStore {
+    /// Whether a node's session hosts a set by `HostReplicas`, and so gets directives about it.
+    pub(super) fn hosts_replica_sets(&self, node: &NodeName, set: &GroupName) -> bool {
+        let sets = self.replica_sets.hosting.get(node);
         sets.is_some_and(|sets| sets.contains(set))
     }
+}
 
+impl ShardReader<'_> {
+    /// A session's assignments and open deletions, for the start of its stream.
+    #[must_use]
+    pub fn replica_standing(&self, session: SessionId) -> Vec<ReplicaDirective> {
+        let node = self.sessions.node_name(session);
+        let hosting = node.and_then(|node| self.shards.replica_sets.hosting.get_key_value(node));
+        hosting.map_or_else(Vec::new, |(node, sets)| {
+            self.directives_in_force(node, sets)
+        })
+    }
+
+    fn directives_in_force(&self, node: &NodeName, sets: &[GroupName]) -> Vec<ReplicaDirective> {
+        let orders = self.shards.replica_sets.deletions.iter();
+        let deletions = orders
+            .filter(|((of, _), set)| of == node && sets.contains(set))
+            // The shard may have been merged away, and all copies of its heir lost since. Then
+            // this is the last copy of its keys: see `resend_deletions`.
+            .filter(|((_, shard), _)| self.find_by_key(shard).is_some())
+            .map(|((_, shard), _)| ReplicaDirective::Delete(shard.clone()));
+        let shards = self.shards.by_id.iter();
+        let assignments = shards
+            .filter(|(_, shard)| sets.contains(&shard.set))
+            .filter_map(|(id, shard)| self.assignment(*id, shard.replica_on(node)?));
+        deletions.chain(assignments).collect()
+    }
+
+    fn assignment(&self, id: GroupId, replica: &Replica) -> Option<ReplicaDirective> {
+        let (shard, membership) = (&self.shards.by_id[&id], self.shards.membership_of(id)?);
+        let copy = self.standing_copy(id, &replica.node);
+        let mut assignment = Assignment::new(self.shard_key(id)?, shard.slots);
+        assignment.epoch = membership.epoch;
+        assignment.version = membership.version;
+        assignment.set = membership.set.clone();
+        assignment.change = membership.change.as_ref().map(|(change, _)| change.clone());
+        assignment.is_forming = shard.split_from.is_some();
+        assignment.leader = match &shard.split_from {
+            Some(parent) => self.filler(parent),
+            None => self.shard_leader(id),
+        };
+        assignment.standing = copy.map(|copy| copy.data);
+        let session = self.sessions.session_of(&replica.node);
+        let has_stood = membership
+            .standing
+            .get(&replica.node)
+            .map(|copy| copy.session)
+            == session;
+        assignment.role = match replica.phase {
+            _ if assignment.is_forming => ReplicaRole::Following,
+            // Its disk may be empty: then it has to queue for loading.
+            ReplicaPhase::Hosted if !has_stood => ReplicaRole::Waiting,
+            ReplicaPhase::Loading { .. } if !copy.is_some_and(|copy| copy.is_loaded) => {
+                ReplicaRole::Loading
+            }
+            ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => ReplicaRole::Following,
+            _ if self.stands_as_member(id, &replica.node) => ReplicaRole::Following,
+            // An order has taken it back, but the leader needs it until the change ends.
+            _ if matches!(&assignment.change, Some(SetChange::Members(next)) if next.member_on(&replica.node).is_some()) => {
+                ReplicaRole::Following
+            }
+            _ => ReplicaRole::Waiting,
+        };
+        Some(ReplicaDirective::Host(Box::new(assignment)))
+    }
+
+    pub(super) fn shard_leader(&self, id: GroupId) -> Option<ShardLeader> {
+        let (node, tenure) = (self.leader_of(id)?, self.groups.by_id(id).tenure.as_ref()?);
+        let endpoints = tenure.configuration.endpoints.clone();
+        Some(ShardLeader::new(node.clone(), tenure.token, endpoints))
+    }
+
+    /// The leader of a splitting shard, with the token under which it fills the new half.
+    fn filler(&self, parent: &GroupName) -> Option<ShardLeader> {
+        let id = self.groups.id_of(parent)?;
+        let Some((SetChange::Give { token, .. }, _)) = &self.shards.membership_of(id)?.change
+        else {
+            return None;
+        };
+        let mut leader = self.shard_leader(id)?;
+        leader.token = *token;
+        Some(leader)
+    }
+}
+
+impl ShardWriter<'_> {
     fn direct_node(&mut self, cx: &mut Context<'_>, node: &NodeName, directive: ReplicaDirective) {
-        let session = self.node(node).and_then(|it| it.session);
-        if let Some((session, seq)) = session.and_then(|it| self.next_directive(it)) {
+        let session = self.sessions.session_of(node);
+        if let Some((session, seq)) = session.and_then(|id| self.sessions.next_directive(id)) {
             cx.emit(Event::ReplicaDirective {
                 session,
                 seq,
@@ -54,45 +141,25 @@ impl State {
         let hosting = self.sets_mut().hosting.entry(node.clone()).or_default();
         hosting.push(set.clone());
         cx.changed = true;
-        for directive in self.directives_in_force(node, std::slice::from_ref(set)) {
+        for directive in self
+            .reader()
+            .directives_in_force(node, std::slice::from_ref(set))
+        {
             self.direct_node(cx, node, directive);
         }
-    }
-
-    /// A session's assignments and open deletions, for the start of its stream.
-    #[must_use]
-    pub fn replica_standing(&self, session: SessionId) -> Vec<ReplicaDirective> {
-        let node = self.session(session).and_then(|it| it.node.as_ref());
-        let hosting = node.and_then(|it| self.shards.replica_sets.hosting.get_key_value(it));
-        hosting.map_or_else(Vec::new, |(node, sets)| {
-            self.directives_in_force(node, sets)
-        })
-    }
-
-    fn directives_in_force(&self, node: &NodeName, sets: &[GroupName]) -> Vec<ReplicaDirective> {
-        let orders = self.shards.replica_sets.deletions.iter();
-        let deletions = orders
-            .filter(|((of, _), set)| of == node && sets.contains(set))
-            // The shard may have been merged away, and all copies of its heir lost since. Then
-            // this is the last copy of its keys: see `resend_deletions`.
-            .filter(|((_, shard), _)| self.find_by_key(shard).is_some())
-            .map(|((_, shard), _)| ReplicaDirective::Delete(shard.clone()));
-        let shards = self.shards.shards.iter();
-        let assignments = shards
-            .filter(|(_, shard)| sets.contains(&shard.set))
-            .filter_map(|(id, shard)| self.assignment(*id, shard.replica_on(node)?));
-        deletions.chain(assignments).collect()
     }
 
     /// Repeats the orders to delete copies of shards that have ended, which their nodes have
     /// missed. Only an operator asks for this, and only while all of the set's keys are served.
     pub(super) fn resend_deletions(&mut self, cx: &mut Context<'_>, set: &GroupName) {
-        let is_served = |id: &GroupId| self.by_id(*id).phase.is_believed();
-        if !self.shards_of(set).iter().all(is_served) {
+        let is_served = |id: &GroupId| self.groups.by_id(*id).phase.is_believed();
+        if !self.shards.shards_of(set).iter().all(is_served) {
             return;
         }
         for ((node, shard), of) in self.shards.replica_sets.deletions.clone() {
-            if of == *set && self.gets_directives(&node, set) && self.find_by_key(&shard).is_none()
+            if of == *set
+                && self.shards.hosts_replica_sets(&node, set)
+                && self.reader().find_by_key(&shard).is_none()
             {
                 self.direct_node(cx, &node, ReplicaDirective::Delete(shard));
             }
@@ -102,12 +169,12 @@ impl State {
     /// Sends each changed shard to its nodes, once for each revision.
     pub(crate) fn send_assignments(&mut self, cx: &mut Context<'_>) {
         while let Some(id) = cx.reassigned.pop_first() {
-            let Some(shard) = self.shards.shards.get(&id).cloned() else {
+            let Some(shard) = self.shards.by_id.get(&id).cloned() else {
                 continue;
             };
             for replica in &shard.replicas {
-                if self.gets_directives(&replica.node, &shard.set)
-                    && let Some(directive) = self.assignment(id, replica)
+                if self.shards.hosts_replica_sets(&replica.node, &shard.set)
+                    && let Some(directive) = self.reader().assignment(id, replica)
                 {
                     self.direct_node(cx, &replica.node, directive);
                 }
@@ -115,62 +182,11 @@ impl State {
         }
     }
 
-    fn assignment(&self, id: GroupId, replica: &Replica) -> Option<ReplicaDirective> {
-        let (shard, membership) = (&self.shards.shards[&id], self.membership_of(id)?);
-        let copy = self.standing_copy(id, &replica.node);
-        let mut assignment = Assignment::new(self.shard_key(id)?, shard.slots);
-        assignment.epoch = membership.epoch;
-        assignment.version = membership.version;
-        assignment.set = membership.set.clone();
-        assignment.change = membership.change.as_ref().map(|(it, _)| it.clone());
-        assignment.is_forming = shard.split_from.is_some();
-        assignment.leader = match &shard.split_from {
-            Some(parent) => self.filler(parent),
-            None => self.shard_leader(id),
-        };
-        assignment.standing = copy.map(|it| it.data);
-        let session = self.node(&replica.node).and_then(|it| it.session);
-        let has_stood = membership.standing.get(&replica.node).map(|it| it.session) == session;
-        assignment.role = match replica.phase {
-            _ if assignment.is_forming => ReplicaRole::Following,
-            // Its disk may be empty: then it has to queue for loading.
-            ReplicaPhase::Hosted if !has_stood => ReplicaRole::Waiting,
-            ReplicaPhase::Loading { .. } if !copy.is_some_and(|it| it.is_loaded) => {
-                ReplicaRole::Loading
-            }
-            ReplicaPhase::Loading { .. } | ReplicaPhase::Hosted => ReplicaRole::Following,
-            _ if self.stands_as_member(id, &replica.node) => ReplicaRole::Following,
-            // An order has taken it back, but the leader needs it until the change ends.
-            _ if matches!(&assignment.change, Some(SetChange::Members(next)) if next.member_on(&replica.node).is_some()) => {
-                ReplicaRole::Following
-            }
-            _ => ReplicaRole::Waiting,
-        };
-        Some(ReplicaDirective::Host(Box::new(assignment)))
-    }
-
-    pub(super) fn shard_leader(&self, id: GroupId) -> Option<ShardLeader> {
-        let (node, tenure) = (self.leader_of(id)?, self.by_id(id).tenure.as_ref()?);
-        let endpoints = tenure.configuration.endpoints.clone();
-        Some(ShardLeader::new(node.clone(), tenure.token, endpoints))
-    }
-
-    /// The leader of a splitting shard, with the token under which it fills the new half.
-    fn filler(&self, parent: &GroupName) -> Option<ShardLeader> {
-        let id = self.group_id(parent)?;
-        let Some((SetChange::Give { token, .. }, _)) = &self.membership_of(id)?.change else {
-            return None;
-        };
-        let mut leader = self.shard_leader(id)?;
-        leader.token = *token;
-        Some(leader)
-    }
-
     /// Makes the directives that follow from an edit of a shard.
     pub(super) fn direct_changes(&mut self, cx: &mut Context<'_>, id: GroupId, before: &Shard) {
         let (after, has_set) = (
-            Arc::clone(&self.shards.shards[&id]),
-            self.has_replica_set(id),
+            Arc::clone(&self.shards.by_id[&id]),
+            self.shards.has_replica_set(id),
         );
         for replica in &before.replicas {
             if after.replica_on(&replica.node).is_none() && (has_set || replica.is_told()) {
@@ -189,10 +205,10 @@ impl State {
 
     /// Orders all nodes of a shard that ends to delete their copies.
     pub(super) fn order_all_deletions(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let shard = Arc::clone(&self.shards.shards[&id]);
+        let shard = Arc::clone(&self.shards.by_id[&id]);
         // The split may have finished after the snapshot: then these are the only copies.
-        let is_unknown = self.is_forming(id) && self.shards.sets[&shard.set].is_restored;
-        if let Some(key) = self.shard_key(id).filter(|_| !is_unknown) {
+        let is_unknown = self.shards.is_forming(id) && self.shards.sets[&shard.set].is_restored;
+        if let Some(key) = self.reader().shard_key(id).filter(|_| !is_unknown) {
             for replica in &shard.replicas {
                 self.send_deletion(cx, &replica.node, &shard.set, key.clone());
             }
@@ -201,26 +217,23 @@ impl State {
 
     /// Orders a node to delete its copy of a shard.
     fn order_deletion(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let set = self.shards.shards[&id].set.clone();
-        let Some(key) = self.shard_key(id) else {
+        let set = self.shards.by_id[&id].set.clone();
+        let Some(key) = self.reader().shard_key(id) else {
             // Released nodes ask for it. The latest orders are kept; older ones leave a file
             // behind.
-            let nodes = Arc::make_mut(&mut self.shards)
-                .removed
-                .entry(id)
-                .or_default();
-            nodes.retain(|it| it != node);
+            let nodes = Arc::make_mut(self.shards).removed.entry(id).or_default();
+            nodes.retain(|other| other != node);
             if nodes.len() == REPLICAS_MAX as usize {
                 nodes.remove(0);
             }
             nodes.push(node.clone());
             return;
         };
-        self.edit_membership(cx, id, |it| {
-            it.standing.remove(node);
+        self.edit_membership(cx, id, |membership| {
+            membership.standing.remove(node);
         });
-        if let Some((session, _)) = self.standing_for(id, node) {
-            self.withdraw_one(cx, session, id);
+        if let Some((session, _)) = self.reader().standing_for(id, node) {
+            self.group_writer().withdraw(cx, session, id);
         }
         self.send_deletion(cx, node, &set, key);
     }
@@ -237,7 +250,7 @@ impl State {
         }
         let deletions = &mut self.sets_mut().deletions;
         deletions.insert((node.clone(), key.clone()), set.clone());
-        if self.gets_directives(node, set) {
+        if self.shards.hosts_replica_sets(node, set) {
             self.direct_node(cx, node, ReplicaDirective::Delete(key));
         }
     }
@@ -245,7 +258,7 @@ impl State {
     /// Withdraws the order to delete a copy, because its node hosts the shard again. The order for
     /// a released node only rests: a replica that is dropped before it was told causes no new one.
     fn cancel_deletion(&mut self, id: GroupId, node: &NodeName) {
-        if let Some(key) = self.shard_key(id) {
+        if let Some(key) = self.reader().shard_key(id) {
             self.sets_mut().deletions.remove(&(node.clone(), key));
         }
     }

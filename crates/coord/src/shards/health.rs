@@ -2,9 +2,9 @@
 
 use quorate_types::{ClusterTime, GroupName, Revision, Route};
 
-use super::{Replica, ReplicaPhase, Shard};
 use crate::groups::GroupId;
-use crate::state::State;
+use crate::groups::shard_facts::ShardFacts;
+use crate::shards::{Replica, ReplicaPhase, Shard, ShardReader, ShardStore};
 
 /// A copy that reports no progress for this long, or a change that waits as long, is stuck.
 const STUCK_MS: u64 = 60_000;
@@ -20,46 +20,15 @@ pub struct ShardHealth {
     pub stuck: u32,
 }
 
-impl State {
-    /// The health of each set, by the estimated cluster time `now`.
-    pub fn shard_health(
-        &self,
-        now: ClusterTime,
-    ) -> impl Iterator<Item = (&GroupName, ShardHealth)> {
-        let sets = self.shards.sets.keys();
-        let mut sets: std::collections::BTreeMap<_, _> =
-            sets.map(|name| (name, ShardHealth::default())).collect();
-        for (id, shard) in &self.shards.shards {
-            let health = sets.get_mut(&shard.set).expect("a shard's set exists");
-            health.stuck += u32::from(self.is_stuck(*id, shard, now));
-            if !self.is_forming(*id) {
-                let spec = &self.shards.sets[&shard.set].spec;
-                let is_short = self.usable_replicas(*id, shard, now) < spec.replicas as usize;
-                health.leaderless += u32::from(self.leader_of(*id).is_none());
-                health.under_replicated += u32::from(is_short);
-            }
-        }
-        sets.into_iter()
-    }
-
+impl ShardStore {
     /// Whether a shard is the new half of a split whose parent still serves its slots.
     pub(super) fn is_forming(&self, id: GroupId) -> bool {
-        self.shards.shards[&id].split_from.is_some() && self.has_replica_set(id)
-    }
-
-    pub(super) fn usable_replicas(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> usize {
-        let spec = &self.shards.sets[&shard.set].spec;
-        let is_usable = |it: &&Replica| {
-            it.has_data()
-                && self.is_replica_ready(id, &it.node)
-                && !self.is_flapping(&it.node, spec, now)
-        };
-        shard.replicas.iter().filter(is_usable).count()
+        self.by_id[&id].split_from.is_some() && self.has_replica_set(id)
     }
 
     /// How long a shard's copy, change, split or merge may make no progress before it is given up.
     pub(super) fn progress_timeout_ms(&self, id: GroupId) -> u64 {
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
+        let spec = &self.sets[&self.by_id[&id].set].spec;
         spec.away_max_ms.max(STUCK_MS)
     }
 
@@ -74,17 +43,60 @@ impl State {
             false => self.progress_timeout_ms(id),
         }))
     }
+}
+
+impl<'a> ShardReader<'a> {
+    /// The health of each set, by the estimated cluster time `now`.
+    pub fn shard_health(
+        self,
+        now: ClusterTime,
+    ) -> impl Iterator<Item = (&'a GroupName, ShardHealth)> {
+        let sets = self.shards.sets.keys();
+        let mut sets: std::collections::BTreeMap<_, _> =
+            sets.map(|name| (name, ShardHealth::default())).collect();
+        for (id, shard) in &self.shards.by_id {
+            let health = sets.get_mut(&shard.set).expect("a shard's set exists");
+            health.stuck += u32::from(self.is_stuck(*id, shard, now));
+            if !self.shards.is_forming(*id) {
+                let spec = &self.shards.sets[&shard.set].spec;
+                let is_short = self.usable_replicas(*id, shard, now) < spec.replicas as usize;
+                health.leaderless += u32::from(self.leader_of(*id).is_none());
+                health.under_replicated += u32::from(is_short);
+            }
+        }
+        sets.into_iter()
+    }
+
+    pub(super) fn usable_replicas(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> usize {
+        let spec = &self.shards.sets[&shard.set].spec;
+        let is_usable = |replica: &&Replica| {
+            replica.has_data()
+                && self.is_replica_ready(id, &replica.node)
+                && !self.shards.is_flapping(&replica.node, spec, now)
+        };
+        shard.replicas.iter().filter(is_usable).count()
+    }
 
     fn is_stuck(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> bool {
         let replicas = || shard.replicas.iter();
-        let is_stalled = |it: &Replica| self.stuck_at(id, it).is_some_and(|at| at <= now);
-        let change = self.membership_of(id).and_then(|it| it.change.as_ref());
-        let is_blocked = |it: &Replica| {
-            it.phase == ReplicaPhase::Surplus && !self.has_enough_without(id, shard, &it.node)
+        let is_stalled = |replica: &Replica| {
+            self.shards
+                .stuck_at(id, replica)
+                .is_some_and(|at| at <= now)
         };
-        let giving = self.giver_for(id).and_then(|it| self.membership_of(it));
+        let change = self
+            .shards
+            .membership_of(id)
+            .and_then(|membership| membership.change.as_ref());
+        let is_blocked = |replica: &Replica| {
+            replica.phase == ReplicaPhase::Surplus
+                && !self.has_enough_without(id, shard, &replica.node)
+        };
+        let giving = self
+            .giver_for(id)
+            .and_then(|giver| self.shards.membership_of(giver));
         replicas().any(is_stalled)
-            || giving.is_some_and(|it| it.progressed_at.plus_ms(STUCK_MS) <= now)
+            || giving.is_some_and(|membership| membership.progressed_at.plus_ms(STUCK_MS) <= now)
             || change.is_some_and(|(_, since)| since.plus_ms(STUCK_MS) <= now)
             || replicas().all(Replica::has_data) && replicas().any(is_blocked)
     }
@@ -93,16 +105,19 @@ impl State {
     #[must_use]
     pub fn route(&self, name: &GroupName) -> Option<Route> {
         let (id, shard) = self.find_shard(name).ok()?;
-        if self.is_forming(id) {
+        if self.shards.is_forming(id) {
             return None;
         }
-        let epoch = self.membership_of(id).map_or(0, |it| it.epoch);
+        let epoch = self
+            .shards
+            .membership_of(id)
+            .map_or(0, |membership| membership.epoch);
         let mut route = Route::new(name.clone(), shard.slots, epoch);
         route.leader = self.shard_leader(id);
-        for replica in shard.replicas.iter().filter(|it| it.has_data()) {
+        for replica in shard.replicas.iter().filter(|replica| replica.has_data()) {
             if self.is_replica_ready(id, &replica.node)
                 && let Some((session, _)) = self.standing_for(id, &replica.node)
-                && let Some(contender) = self.by_id(id).contenders.get(&session.id)
+                && let Some(contender) = self.groups.by_id(id).contenders.get(&session.id)
             {
                 let endpoints = contender.configuration.endpoints.clone();
                 route.replicas.push((replica.node.clone(), endpoints));
@@ -112,13 +127,13 @@ impl State {
     }
 
     /// The shards of a set whose slots or replicas changed after a revision.
-    pub fn shards_changed_after<'a>(
-        &'a self,
+    pub fn shards_changed_after(
+        self,
         set: &'a GroupName,
         known: Revision,
     ) -> impl Iterator<Item = &'a GroupName> {
         let changed = self.shards.index.changed_after(known).into_iter();
-        let changed = changed.filter(move |id| self.shards.shards[id].set == *set);
-        changed.map(|id| &self.by_id(id).key.name)
+        let changed = changed.filter(move |id| self.shards.by_id[id].set == *set);
+        changed.map(|id| &self.groups.by_id(id).key.name)
     }
 }

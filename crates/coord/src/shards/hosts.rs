@@ -7,13 +7,13 @@ use quorate_types::{
     ClusterTime, GroupName, NodeName, SPEC_BYTES_MAX, SessionKey, ShardSpec, heap_bytes,
 };
 
-use super::requests::Trigger;
-use super::{HOSTS_MAX, ShardHost, cannot};
+use super::cannot;
 use crate::command::validate::{at_most, within};
 use crate::context::Context;
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::reply::{Outcome, Rejection, done};
+use crate::shards::requests::Trigger;
+use crate::shards::{HOSTS_MAX, ShardHost, ShardWriter};
 
 impl ShardHost {
     /// When a set stops waiting for this host, if it is away.
@@ -41,7 +41,7 @@ impl ShardHost {
     }
 }
 
-impl State {
+impl ShardWriter<'_> {
     /// Makes a session's node a host of a set.
     pub(super) fn offer_host(
         &mut self,
@@ -49,17 +49,18 @@ impl State {
         key: SessionKey,
         set: &GroupName,
     ) -> Result<(), Rejection> {
-        let session = self.unrevoked(key)?;
+        let session = self.sessions.unrevoked(key)?;
         let (node, ttl_ms) = (session.node.clone(), session.ttl_ms);
         let node = node.ok_or(Rejection::NotANode { session: key.id })?;
         if !self.shards.sets.contains_key(set) {
             return Err(Rejection::UnknownShards { set: set.clone() });
         }
         let spec = &self
+            .sessions
             .node(&node)
             .expect("a live session's node is filed")
             .spec;
-        if self.has(Rule::SizeLimits) {
+        if self.now.has(Rule::SizeLimits) {
             // The host keeps a copy.
             let bytes = heap_bytes(&spec.labels);
             at_most(Quantity::HostLabelsSize, bytes, SPEC_BYTES_MAX)?;
@@ -93,15 +94,15 @@ impl State {
 
         if known.as_ref() != Some(&host) {
             // A return concerns all its sets: its offers for the others will change nothing.
-            let concerns_all = self.has(Rule::ReturnPlacesAllSets)
-                && known.is_some_and(|it| it.away_since.is_some());
+            let concerns_all = self.now.has(Rule::ReturnPlacesAllSets)
+                && known.is_some_and(|known| known.away_since.is_some());
             let sets = if concerns_all {
                 host.sets.clone()
             } else {
                 [set.clone()].into()
             };
             self.note_host_back(&node, ttl_ms);
-            Arc::make_mut(&mut self.shards)
+            Arc::make_mut(self.shards)
                 .hosts
                 .insert(node, Arc::new(host));
             for set in &sets {
@@ -119,28 +120,28 @@ impl State {
         set: &GroupName,
         loads: &[(GroupName, u32)],
     ) -> Outcome {
-        let node = self.unrevoked(key)?.node.as_ref();
+        let node = self.sessions.unrevoked(key)?.node.as_ref();
         if self.shards.replica_sets.seeds.contains_key(set)
-            && !node.is_some_and(|node| self.gets_directives(node, set))
+            && !node.is_some_and(|node| self.shards.hosts_replica_sets(node, set))
         {
             return Err(cannot(set, Message::HostedWithSets));
         }
         self.offer_host(cx, key, set)?;
         for (name, load) in loads {
             // It may have been merged or deleted meanwhile.
-            let Ok((id, shard)) = self.find_shard(name) else {
+            let Ok((id, shard)) = self.reader().find_shard(name) else {
                 continue;
             };
-            if shard.load == *load || self.by_id(id).holder() != Some(key.id) {
+            if shard.load == *load || self.groups.by_id(id).holder() != Some(key.id) {
                 continue;
             }
-            let store = Arc::make_mut(&mut self.shards);
-            let shard = store.shards.get_mut(&id).expect("it was found above");
+            let store = Arc::make_mut(self.shards);
+            let shard = store.by_id.get_mut(&id).expect("it was found above");
             Arc::make_mut(shard).load = (*load).max(1);
             self.request_placement(cx, set, Trigger::Loads);
             cx.changed = true;
         }
-        Self::done()
+        done()
     }
 
     /// Places a set anew after a host has lost or regained its role. A host cannot be told to stop
@@ -154,11 +155,13 @@ impl State {
         if !self.shards.sets.contains_key(set) {
             return;
         }
-        if let Some(session) = self.node(node).and_then(|it| it.session)
-            && !self.may_host_set(node, set)
+        if let Some(session) = self.sessions.session_of(node)
+            && !self.nodes().may_host_set(node, set)
         {
-            self.revoke_session(cx, session)
+            self.group_writer()
+                .revoke_session(cx, session)
                 .expect("a node's session lives");
+            self.follow_groups(cx);
         }
         self.request_placement(cx, set, Trigger::Hosts);
         cx.changed = true;
@@ -169,15 +172,15 @@ impl State {
         if !self.shards.hosts.contains_key(node) {
             return;
         }
-        let (now, has_planners) = (self.cluster_time, self.has(Rule::Planners));
-        if self.has(Rule::FlappingHosts) {
+        let (now, has_planners) = (self.now.time, self.now.has(Rule::Planners));
+        if self.now.has(Rule::FlappingHosts) {
             if self.shards.hosts[node].away_since.is_some() {
                 // It died before it offered to host anything, so it has not been back.
                 return;
             }
             self.note_host_lost(node);
         }
-        let store = Arc::make_mut(&mut self.shards);
+        let store = Arc::make_mut(self.shards);
         store.replica_sets.hosting.remove(node);
         let host = store.hosts.get_mut(node).expect("it was found above");
         Arc::make_mut(host).away_since = Some(now);

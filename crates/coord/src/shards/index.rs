@@ -5,8 +5,8 @@ use std::ops::Bound;
 use imbl::{OrdMap, OrdSet};
 use quorate_types::{GroupName, NodeName, Revision};
 
-use super::{Shard, ShardStore};
 use crate::groups::GroupId;
+use crate::shards::{Shard, ShardStore};
 
 /// Derived from the shards, and never stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl Index {
 impl ShardStore {
     pub(crate) fn rebuild_index(&mut self) {
         self.index = Index::default();
-        for (id, shard) in &self.shards {
+        for (id, shard) in &self.by_id {
             self.index.add(*id, shard);
         }
     }

@@ -11,9 +11,9 @@ use quorate_types::{ClusterTime, GroupName, NodeAdmission, NodeName, Phase, Tran
 use self::placement::{Place, Placed, place};
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::groups::shard_facts::ShardFacts;
 use crate::shards::requests::Trigger;
-use crate::shards::{Replica, ReplicaPhase, Shard, ShardSet};
-use crate::state::State;
+use crate::shards::{Replica, ReplicaPhase, Shard, ShardReader, ShardSet, ShardStore, ShardWriter};
 
 /// A replica that loads for longer is stuck: its node may load others meanwhile.
 const STUCK_MS: u64 = 60_000;
@@ -39,142 +39,30 @@ enum Next {
     Gone,
 }
 
-impl State {
-    /// Places a set at once, or schedules that.
-    pub(super) fn place_at_level2(
-        &mut self,
-        cx: &mut Context<'_>,
-        set: &GroupName,
-        trigger: Trigger,
-    ) {
-        let delay_ms = match trigger {
-            Trigger::Order | Trigger::Rebalance => {
-                self.plan_shards(cx, set, trigger == Trigger::Rebalance);
-                return;
-            }
-            Trigger::Created => 0,
-            Trigger::Hosts => JOINING_MS,
-            Trigger::Loads => LOADS_EVERY_MS,
-        };
-        self.plan_in(set, delay_ms);
-    }
-
-    fn plan_in(&mut self, set: &GroupName, delay_ms: u64) {
-        let at = self.cluster_time.plus_ms(delay_ms);
-        let set = self.set_mut(set);
-        set.expect("the caller knows the set").plan_by(at);
-    }
-
-    /// Hands all sets to the planner when the level rises: also those without a timer, because
-    /// level 2 may have left a shard short of replicas.
-    pub(crate) fn retire_level2_timers(&mut self, cx: &mut Context<'_>) {
-        let store = Arc::make_mut(&mut self.shards);
-        store.stuck_at = None;
-        store
-            .sets
-            .values_mut()
-            .for_each(|set| Arc::make_mut(set).plan_at = None);
-        for set in Vec::from_iter(store.sets.keys().cloned()) {
-            self.request_placement(cx, &set, Trigger::Hosts);
-        }
-    }
-
+impl ShardStore {
     /// When the leader should look at shards again.
     pub(crate) fn shards_deadline(&self) -> Option<ClusterTime> {
-        let plans = self.shards.sets.values().filter_map(|set| set.plan_at);
-        plans.chain(self.shards.stuck_at).min()
+        let plans = self.sets.values().filter_map(|set| set.plan_at);
+        plans.chain(self.stuck_at).min()
     }
+}
 
-    /// Carries on all moves. Whether anything changed: then leaderships may have to be settled.
-    pub(crate) fn move_shards(&mut self, cx: &mut Context<'_>) -> bool {
-        let now = self.cluster_time;
-        let is_due = self.shards_deadline().is_some_and(|at| at <= now);
-        let has_news = cx.changed || cx.events.len() > cx.notes.events_begun();
-        if !is_due && (self.shards.moving.is_empty() || !has_news) {
-            return false;
-        }
-        let sets = self.shards.sets.iter();
-        let due = sets.filter(|(_, set)| set.plan_at.is_some_and(|at| at <= now));
-        let due: Vec<_> = due.map(|(name, _)| name.clone()).collect();
-        let mut has_changed = false;
-        for set in due {
-            has_changed |= self.plan_shards(cx, &set, false);
-        }
-        let (mut loading, stuck_at) = self.loading();
-        if self.shards.stuck_at != stuck_at {
-            Arc::make_mut(&mut self.shards).stuck_at = stuck_at;
-        }
-        for id in self.shards.moving.clone() {
-            while self.move_on(cx, id, &mut loading) {
-                has_changed = true;
-            }
-        }
-        has_changed
-    }
-
+impl ShardReader<'_> {
     /// How many replicas each node loads, and when the first of them counts as stuck.
     fn loading(&self) -> (BTreeMap<NodeName, u32>, Option<ClusterTime>) {
         let (mut loading, mut stuck_at) = (BTreeMap::new(), None::<ClusterTime>);
         let moving = self.shards.moving.iter();
-        for replica in moving.flat_map(|id| &self.shards.shards[id].replicas) {
+        for replica in moving.flat_map(|id| &self.shards.by_id[id].replicas) {
             let ReplicaPhase::Loading { since } = replica.phase else {
                 continue;
             };
             let until = since.plus_ms(STUCK_MS);
-            if until > self.cluster_time {
+            if until > self.now.time {
                 *loading.entry(replica.node.clone()).or_default() += 1;
                 stuck_at = Some(stuck_at.map_or(until, |at| at.min(until)));
             }
         }
         (loading, stuck_at)
-    }
-
-    /// Moves one replica of a shard on by one phase, if it can.
-    fn move_on(
-        &mut self,
-        cx: &mut Context<'_>,
-        id: GroupId,
-        loading: &mut BTreeMap<NodeName, u32>,
-    ) -> bool {
-        let Some(shard) = self.shards.shards.get(&id).map(Arc::clone) else {
-            return false;
-        };
-        let next = (0..).zip(&shard.replicas).find_map(|(at, replica)| {
-            let next = self.next_of_replica(id, &shard, replica, loading)?;
-            Some((at, next))
-        });
-        let Some((at, next)) = next else {
-            return self.unite(cx, id, &shard);
-        };
-        let node = &shard.replicas[at].node;
-        match next {
-            Next::Phase(ReplicaPhase::Loading { .. }) => {
-                *loading.entry(node.clone()).or_default() += 1;
-            }
-            Next::Phase(ReplicaPhase::Hosted) => {
-                let count = loading.entry(node.clone()).or_default();
-                *count = count.saturating_sub(1);
-            }
-            Next::Keep => self.keep_contender(cx, id, node),
-            // Its node can get the shard again.
-            Next::Gone => self.plan_in(&shard.set, JOINING_MS),
-            Next::Phase(_) => {}
-        }
-        self.edit_shard(cx, id, |shard| match next {
-            Next::Phase(phase) => shard.replicas[at].phase = phase,
-            Next::Keep => shard.replicas[at].phase = ReplicaPhase::Surplus,
-            Next::Gone => drop(shard.replicas.remove(at)),
-        });
-        if shard.split_from.is_some() && !self.shards.shards[&id].is_moving() {
-            self.edit_shard(cx, id, |shard| shard.split_from = None);
-            self.plan_in(&shard.set, JOINING_MS);
-        }
-        if let Next::Phase(ReplicaPhase::Leaving) = next
-            && let Some((session, _)) = self.standing_for(id, node)
-        {
-            self.withdraw_one(cx, session, id);
-        }
-        true
     }
 
     fn next_of_replica(
@@ -188,11 +76,14 @@ impl State {
         let spec = &self.shards.sets[&shard.set].spec;
         let (is_next, next) = match replica.phase {
             ReplicaPhase::Planned => {
-                let is_here = self.node(node).is_some_and(|node| node.session.is_some());
+                let is_here = self
+                    .sessions
+                    .node(node)
+                    .is_some_and(|node| node.session.is_some());
                 let has_room = loading
                     .get(node)
                     .is_none_or(|count| *count < spec.loads_max);
-                let since = self.cluster_time;
+                let since = self.now.time;
                 (
                     is_here && has_room,
                     Next::Phase(ReplicaPhase::Loading { since }),
@@ -218,12 +109,130 @@ impl State {
     /// Whether as many replicas as there should be can lead, without those that are to go.
     fn others_suffice(&self, id: GroupId, shard: &Shard) -> bool {
         let can_lead = |it: &&Replica| {
-            let node = self.node(&it.node);
+            let node = self.sessions.node(&it.node);
             let is_open = node.is_some_and(|node| node.admission == NodeAdmission::Open);
             it.phase == ReplicaPhase::Hosted && is_open && self.is_replica_ready(id, &it.node)
         };
         let ready = shard.replicas.iter().filter(can_lead).count();
-        ready >= self.replicas_needed(shard)
+        ready >= self.shards.replicas_needed(shard)
+    }
+}
+
+impl ShardWriter<'_> {
+    /// Places a set at once, or schedules that.
+    pub(super) fn place_at_level2(
+        &mut self,
+        cx: &mut Context<'_>,
+        set: &GroupName,
+        trigger: Trigger,
+    ) {
+        let delay_ms = match trigger {
+            Trigger::Order | Trigger::Rebalance => {
+                self.plan_shards(cx, set, trigger == Trigger::Rebalance);
+                return;
+            }
+            Trigger::Created => 0,
+            Trigger::Hosts => JOINING_MS,
+            Trigger::Loads => LOADS_EVERY_MS,
+        };
+        self.plan_in(set, delay_ms);
+    }
+
+    fn plan_in(&mut self, set: &GroupName, delay_ms: u64) {
+        let at = self.now.time.plus_ms(delay_ms);
+        let set = self.set_mut(set);
+        set.expect("the caller knows the set").plan_by(at);
+    }
+
+    /// Hands all sets to the planner when the level rises: also those without a timer, because
+    /// level 2 may have left a shard short of replicas.
+    pub(crate) fn retire_level2_timers(&mut self, cx: &mut Context<'_>) {
+        let store = Arc::make_mut(self.shards);
+        store.stuck_at = None;
+        store
+            .sets
+            .values_mut()
+            .for_each(|set| Arc::make_mut(set).plan_at = None);
+        for set in Vec::from_iter(store.sets.keys().cloned()) {
+            self.request_placement(cx, &set, Trigger::Hosts);
+        }
+    }
+
+    /// Carries on all moves. Whether anything changed: then leaderships may have to be settled.
+    pub(crate) fn move_shards(&mut self, cx: &mut Context<'_>) -> bool {
+        let now = self.now.time;
+        let is_due = self.shards.shards_deadline().is_some_and(|at| at <= now);
+        let has_news = cx.changed || cx.events.len() > cx.notes.events_begun;
+        if !is_due && (self.shards.moving.is_empty() || !has_news) {
+            return false;
+        }
+        let sets = self.shards.sets.iter();
+        let due = sets.filter(|(_, set)| set.plan_at.is_some_and(|at| at <= now));
+        let due: Vec<_> = due.map(|(name, _)| name.clone()).collect();
+        let mut has_changed = false;
+        for set in due {
+            has_changed |= self.plan_shards(cx, &set, false);
+        }
+        let (mut loading, stuck_at) = self.reader().loading();
+        if self.shards.stuck_at != stuck_at {
+            Arc::make_mut(self.shards).stuck_at = stuck_at;
+        }
+        for id in self.shards.moving.clone() {
+            while self.move_on(cx, id, &mut loading) {
+                has_changed = true;
+            }
+        }
+        has_changed
+    }
+
+    /// Moves one replica of a shard on by one phase, if it can.
+    fn move_on(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        loading: &mut BTreeMap<NodeName, u32>,
+    ) -> bool {
+        let Some(shard) = self.shards.by_id.get(&id).map(Arc::clone) else {
+            return false;
+        };
+        let next = (0..).zip(&shard.replicas).find_map(|(at, replica)| {
+            let next = self
+                .reader()
+                .next_of_replica(id, &shard, replica, loading)?;
+            Some((at, next))
+        });
+        let Some((at, next)) = next else {
+            return self.unite(cx, id, &shard);
+        };
+        let node = &shard.replicas[at].node;
+        match next {
+            Next::Phase(ReplicaPhase::Loading { .. }) => {
+                *loading.entry(node.clone()).or_default() += 1;
+            }
+            Next::Phase(ReplicaPhase::Hosted) => {
+                let count = loading.entry(node.clone()).or_default();
+                *count = count.saturating_sub(1);
+            }
+            Next::Keep => self.group_writer().keep_contender(cx, id, node),
+            // Its node can get the shard again.
+            Next::Gone => self.plan_in(&shard.set, JOINING_MS),
+            Next::Phase(_) => {}
+        }
+        self.edit_shard(cx, id, |shard| match next {
+            Next::Phase(phase) => shard.replicas[at].phase = phase,
+            Next::Keep => shard.replicas[at].phase = ReplicaPhase::Surplus,
+            Next::Gone => drop(shard.replicas.remove(at)),
+        });
+        if shard.split_from.is_some() && !self.shards.by_id[&id].is_moving() {
+            self.edit_shard(cx, id, |shard| shard.split_from = None);
+            self.plan_in(&shard.set, JOINING_MS);
+        }
+        if let Next::Phase(ReplicaPhase::Leaving) = next
+            && let Some((session, _)) = self.reader().standing_for(id, node)
+        {
+            self.group_writer().withdraw(cx, session, id);
+        }
+        true
     }
 
     /// Once two shards that merge are on the same nodes, has one node lead both.
@@ -232,7 +241,7 @@ impl State {
         let Some(into) = &shard.merges_into else {
             return false;
         };
-        let (group, into) = (self.by_id(id), self.group(into));
+        let (group, into) = (self.groups.by_id(id), self.groups.get(into));
         let leader = into.filter(|into| into.phase == Phase::Active);
         let leader = leader.and_then(|into| into.tenure.as_ref()?.node.clone());
         let led_by = group
@@ -246,7 +255,9 @@ impl State {
         let (name, Some(leader)) = (group.key.name.clone(), leader.filter(|_| is_due)) else {
             return false;
         };
-        let moved = self.transfer(cx, &name, Some(&leader), TransferMode::Handover);
+        let moved = self
+            .group_writer()
+            .transfer(cx, &name, Some(&leader), TransferMode::Handover);
         moved.is_ok()
     }
 
@@ -257,7 +268,7 @@ impl State {
         name: &GroupName,
         is_thorough: bool,
     ) -> bool {
-        let now = self.cluster_time;
+        let now = self.now.time;
         let spec = self.shards.sets[name].spec.clone();
         let mut nodes: Vec<NodeName> = Vec::new();
         let mut places: Vec<Place> = Vec::new();
@@ -290,10 +301,10 @@ impl State {
         }
         let numbers: BTreeMap<&NodeName, usize> = nodes.iter().zip(0..).collect();
         self.call_off_merges(cx, name, |node| places[numbers[node]].is_lost);
-        let merging = self.merging();
+        let merging = self.shards.merging(self.groups);
         let mut ids = Vec::new();
         let mut placed = Vec::new();
-        for (id, shard) in self.shards.shards.iter().filter(|(_, it)| it.set == *name) {
+        for (id, shard) in self.shards.by_id.iter().filter(|(_, it)| it.set == *name) {
             if merging.contains(id) {
                 continue;
             }
@@ -318,25 +329,21 @@ impl State {
                 continue;
             }
             let wanted: Vec<&NodeName> = after.nodes.iter().map(|at| &nodes[*at]).collect();
-            let standing: Vec<NodeName> = self.shards.shards[&id]
+            let standing: Vec<NodeName> = self.shards.by_id[&id]
                 .replicas
                 .iter()
-                .filter(|replica| self.standing_for(id, &replica.node).is_some())
+                .filter(|replica| self.reader().standing_for(id, &replica.node).is_some())
                 .map(|replica| replica.node.clone())
                 .collect();
             self.edit_shard(cx, id, |shard| rehost(shard, &wanted, &standing, now));
             has_changed = true;
         }
         // Nodes that are gone for good, once others have their replicas.
-        let replicas = self
-            .shards
-            .shards
-            .values()
-            .flat_map(|shard| &shard.replicas);
+        let replicas = self.shards.by_id.values().flat_map(|shard| &shard.replicas);
         let used: BTreeSet<&NodeName> = replicas.map(|replica| &replica.node).collect();
         let is_over = |node: &&NodeName| places[numbers[node]].is_gone && !used.contains(node);
         let over: Vec<NodeName> = nodes.iter().filter(is_over).cloned().collect();
-        let store = Arc::make_mut(&mut self.shards);
+        let store = Arc::make_mut(self.shards);
         for node in &over {
             store.hosts.remove(node);
         }
@@ -353,7 +360,7 @@ impl State {
     ) {
         let moving = self.shards.moving.iter();
         let called_off = moving.filter(|id| {
-            let shard = &self.shards.shards[*id];
+            let shard = &self.shards.by_id[*id];
             shard.set == *set && shard.merges_into.is_some() && shard.wanted().any(&is_lost)
         });
         for id in called_off.copied().collect::<Vec<_>>() {

@@ -8,14 +8,18 @@ use quorate_types::{
     ShardOrder, ShardSpec, Slots, heap_bytes,
 };
 
-use crate::command::validate::{self, SET_SPECS_BYTES_MAX, within};
+use crate::command::validate;
+use crate::command::validate::{SET_SPECS_BYTES_MAX, within};
 use crate::context::Context;
 use crate::groups::GroupId;
+use crate::groups::shard_facts::ShardFacts;
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection};
+use crate::reply::{Outcome, Rejection, done};
 use crate::shards::requests::Trigger;
-use crate::shards::{REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardSet, cannot};
-use crate::state::State;
+use crate::shards::{
+    REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardReader, ShardSet, ShardStore,
+    ShardWriter, cannot,
+};
 
 fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
     within(Quantity::Replicas, spec.replicas, 1, REPLICAS_MAX)?;
@@ -54,13 +58,93 @@ fn with_changes(own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec 
         depose_window_ms
     );
     if spec.prefer != own.prefer {
-        (spec.prefer).retain(|it| new.reserved_labels().all(|label| label != it));
+        (spec.prefer).retain(|preferred| new.reserved_labels().all(|label| label != preferred));
         spec.keep_reserved_labels(own);
     }
     spec
 }
 
-impl State {
+impl ShardStore {
+    pub(crate) fn spec_of(&self, set: &GroupName) -> Option<&ShardSpec> {
+        self.sets.get(set).map(|set| &set.spec)
+    }
+}
+
+impl ShardReader<'_> {
+    /// One small order can give a large spec to thousands of shards.
+    fn check_specs_size(&self, bytes: usize) -> Result<(), Rejection> {
+        match self.now.has(Rule::SizeLimits) {
+            true => validate::at_most(Quantity::SetSpecsSize, bytes, SET_SPECS_BYTES_MAX),
+            false => Ok(()),
+        }
+    }
+
+    /// The specs that a set's shards get with a new one for the set. From level 3 on, a shard keeps
+    /// its own value of each field that the change leaves alone: nobody asked to replace that.
+    fn shard_updates(
+        &self,
+        set: &GroupName,
+        new: &GroupSpec,
+    ) -> Result<Vec<(GroupName, Arc<GroupSpec>)>, Rejection> {
+        let (mut updates, mut bytes) = (Vec::new(), 0);
+        let old = self.shards.spec_of(set).map(|set| &set.group);
+        let Some(old) = old.filter(|old| *old != new) else {
+            return Ok(updates);
+        };
+        let ids = self.shards.shards_of(set);
+        for alike in ids.chunk_by(|a, b| self.groups.by_id(*a).spec == self.groups.by_id(*b).spec) {
+            let spec = Arc::new(match self.now.has(Rule::ShardsKeepOwnSettings) {
+                true => with_changes(&self.groups.by_id(alike[0]).spec, old, new),
+                false => new.clone(),
+            });
+            validate::group(&spec)?;
+            bytes += alike.len() * heap_bytes(&spec);
+            self.check_specs_size(bytes)?;
+            let names = alike
+                .iter()
+                .map(|id| self.groups.by_id(*id).key.name.clone());
+            updates.extend(names.map(|name| (name, Arc::clone(&spec))));
+        }
+        Ok(updates)
+    }
+
+    /// A shard that neither moves nor merges.
+    fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
+        let (id, shard) = self.find_shard(name)?;
+        // Placement leaves merging shards alone, so these would never get replicas.
+        if self.now.has(Rule::ReshardingChecks) && shard.replicas.is_empty() {
+            return Err(cannot(name, Message::ShardUnplaced));
+        }
+        if self.now.has(Rule::ReshardingChecks) && self.shards.sets[&shard.set].is_restored {
+            return Err(cannot(name, Message::SetRestored));
+        }
+        let mut linked = self.shards.index.linked_to(name);
+        // A pending placement may move the shard, and would call off its merge.
+        if shard.is_moving()
+            || linked.any(|other| self.shards.moving.contains(&other))
+            || self.shards.awaits_placement(&shard.set)
+        {
+            return Err(cannot(name, Message::ShardUnsettled));
+        }
+        Ok((id, Arc::clone(shard)))
+    }
+
+    /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
+    fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
+        let found = self.find_settled(name)?;
+        match self
+            .nodes
+            .steps
+            .operation_on(name)
+            .filter(|_| self.now.has(Rule::OperationsExcludeResharding))
+        {
+            Some(operation) => Err(cannot(name, Message::InOperation { operation })),
+            None => Ok(found),
+        }
+    }
+}
+
+impl ShardWriter<'_> {
     pub(crate) fn create_shards(
         &mut self,
         cx: &mut Context<'_>,
@@ -76,18 +160,20 @@ impl State {
             NAME_BYTES_MAX - 8,
         )?;
         check_spec(spec)?;
-        self.check_specs_size(count as usize * heap_bytes(&spec.group))?;
+        self.reader()
+            .check_specs_size(count as usize * heap_bytes(&spec.group))?;
         // If the set exists, so does its first group, and this is refused.
         let names: Vec<_> = (0..count).map(|number| shard_name(set, number)).collect();
         let groups = names.iter().map(|name| (name.clone(), &spec.group));
-        self.create_groups(cx, &groups.collect::<Vec<_>>())?;
+        self.group_writer()
+            .create_groups(cx, &groups.collect::<Vec<_>>())?;
         let filed = ShardSet {
             spec: spec.clone(),
             last: count - 1,
             plan_at: None,
             is_restored: false,
         };
-        Arc::make_mut(&mut self.shards)
+        Arc::make_mut(self.shards)
             .sets
             .insert(set.clone(), Arc::new(filed));
         self.request_placement(cx, set, Trigger::Created);
@@ -102,14 +188,14 @@ impl State {
                 load: 1,
                 split_from: None,
                 merges_into: None,
-                changed: self.revision_next(),
+                changed: self.now.revision_next(),
             };
-            let id = self.group_id(name);
+            let id = self.groups.id_of(name);
             let id = id.expect("its group was created just above");
             self.file_shard(id, shard);
             self.found_membership(cx, id);
         }
-        Self::done()
+        done()
     }
 
     pub(crate) fn steer_shards(&mut self, cx: &mut Context<'_>, order: &ShardOrder) -> Outcome {
@@ -119,7 +205,7 @@ impl State {
                 let found = self.set_mut(set);
                 let found = found.ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?;
                 if std::mem::take(&mut found.is_restored) {
-                    for id in self.shards_of(set) {
+                    for id in self.shards.shards_of(set) {
                         self.edit_shard(cx, id, |_| ());
                     }
                 }
@@ -135,10 +221,10 @@ impl State {
                 if !self.shards.sets.contains_key(set) {
                     return Err(Rejection::UnknownShards { set: set.clone() });
                 }
-                for id in self.shards_of(set) {
+                for id in self.shards.shards_of(set) {
                     self.end_shard(cx, id);
                 }
-                let store = Arc::make_mut(&mut self.shards);
+                let store = Arc::make_mut(self.shards);
                 store.sets.remove(set);
                 store.requests.forget(set);
                 // A set that is created again has replica sets from the start, for the nodes that
@@ -151,24 +237,15 @@ impl State {
             }
         }
         cx.changed = true;
-        Self::done()
-    }
-
-    pub(crate) fn shard_spec(&self, set: &GroupName) -> Option<&ShardSpec> {
-        self.shards.sets.get(set).map(|it| &it.spec)
-    }
-
-    pub(super) fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
-        let shards = self.shards.shards.iter().filter(|(_, it)| it.set == *set);
-        shards.map(|(id, _)| *id).collect()
+        done()
     }
 
     /// Deletes a shard with its group.
     pub(super) fn end_shard(&mut self, cx: &mut Context<'_>, id: GroupId) {
         self.order_all_deletions(cx, id);
         self.unfile_shard(id);
-        let name = self.by_id(id).key.name.clone();
-        let deleted = self.delete_group(cx, &name, None);
+        let name = self.groups.by_id(id).key.name.clone();
+        let deleted = self.group_writer().delete_group(cx, &name, None);
         deleted.expect("a shard's group is there, and deleted only here");
     }
 
@@ -178,7 +255,7 @@ impl State {
         node: &NodeName,
         is_drained: bool,
     ) -> Result<(), Rejection> {
-        let store = Arc::make_mut(&mut self.shards);
+        let store = Arc::make_mut(self.shards);
         let host = store.hosts.get_mut(node);
         let host = host.ok_or_else(|| Rejection::UnknownNode { node: node.clone() })?;
         Arc::make_mut(host).is_drained = is_drained;
@@ -188,41 +265,6 @@ impl State {
             }
         }
         Ok(())
-    }
-
-    /// One small order can give a large spec to thousands of shards.
-    fn check_specs_size(&self, bytes: usize) -> Result<(), Rejection> {
-        match self.has(Rule::SizeLimits) {
-            true => validate::at_most(Quantity::SetSpecsSize, bytes, SET_SPECS_BYTES_MAX),
-            false => Ok(()),
-        }
-    }
-
-    /// The specs that a set's shards get with a new one for the set. From level 3 on, a shard keeps
-    /// its own value of each field that the change leaves alone: nobody asked to replace that.
-    fn shard_updates(
-        &self,
-        set: &GroupName,
-        new: &GroupSpec,
-    ) -> Result<Vec<(GroupName, Arc<GroupSpec>)>, Rejection> {
-        let (mut updates, mut bytes) = (Vec::new(), 0);
-        let old = self.shard_spec(set).map(|it| &it.group);
-        let Some(old) = old.filter(|old| *old != new) else {
-            return Ok(updates);
-        };
-        let ids = self.shards_of(set);
-        for alike in ids.chunk_by(|a, b| self.by_id(*a).spec == self.by_id(*b).spec) {
-            let spec = Arc::new(match self.has(Rule::ShardsKeepOwnSettings) {
-                true => with_changes(&self.by_id(alike[0]).spec, old, new),
-                false => new.clone(),
-            });
-            validate::group(&spec)?;
-            bytes += alike.len() * heap_bytes(&spec);
-            self.check_specs_size(bytes)?;
-            let names = alike.iter().map(|id| self.by_id(*id).key.name.clone());
-            updates.extend(names.map(|name| (name, Arc::clone(&spec))));
-        }
-        Ok(updates)
     }
 
     pub(super) fn change_shards(
@@ -235,51 +277,19 @@ impl State {
             return Err(Rejection::UnknownShards { set: name.clone() });
         }
         check_spec(spec)?;
-        for (shard, updated) in self.shard_updates(name, &spec.group)? {
-            self.update_group(cx, &shard, updated, None)?;
+        for (shard, updated) in self.reader().shard_updates(name, &spec.group)? {
+            self.group_writer()
+                .update_group(cx, &shard, updated, None)?;
         }
         self.set_mut(name).expect("it was found above").spec = spec.clone();
         if self.shards.replica_sets.seeds.contains_key(name) {
-            for id in self.shards_of(name) {
+            for id in self.shards.shards_of(name) {
                 // Notes whether its `acks` are out of date.
                 self.edit_membership(cx, id, |_| ());
             }
         }
         self.request_placement(cx, name, Trigger::Order);
         Ok(())
-    }
-
-    /// A shard that neither moves nor merges.
-    fn find_settled(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
-        let (id, shard) = self.find_shard(name)?;
-        // Placement leaves merging shards alone, so these would never get replicas.
-        if self.has(Rule::ReshardingChecks) && shard.replicas.is_empty() {
-            return Err(cannot(name, Message::ShardUnplaced));
-        }
-        if self.has(Rule::ReshardingChecks) && self.shards.sets[&shard.set].is_restored {
-            return Err(cannot(name, Message::SetRestored));
-        }
-        let mut linked = self.shards.index.linked_to(name);
-        // A pending placement may move the shard, and would call off its merge.
-        if shard.is_moving()
-            || linked.any(|other| self.shards.moving.contains(&other))
-            || self.awaits_placement(&shard.set)
-        {
-            return Err(cannot(name, Message::ShardUnsettled));
-        }
-        Ok((id, Arc::clone(shard)))
-    }
-
-    /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
-    fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
-        let found = self.find_settled(name)?;
-        match self
-            .operation_on(name)
-            .filter(|_| self.has(Rule::OperationsExcludeResharding))
-        {
-            Some(operation) => Err(cannot(name, Message::InOperation { operation })),
-            None => Ok(found),
-        }
     }
 
     fn move_replica(
@@ -289,43 +299,50 @@ impl State {
         from: &NodeName,
         to: &NodeName,
     ) -> Result<(), Rejection> {
-        let (id, shard) = self.find_settled(name)?;
-        let hosts = |node: &NodeName| shard.replicas.iter().any(|it| it.node == *node);
+        let (id, shard) = self.reader().find_settled(name)?;
+        let hosts = |node: &NodeName| shard.replica_on(node).is_some();
         if hosts(to) {
             return Err(cannot(name, Message::HasReplica { node: to.clone() }));
         }
         if !hosts(from) {
             return Err(cannot(name, Message::HasNoReplica { node: from.clone() }));
         }
-        let host = self
-            .shards
-            .hosts
-            .get(to)
-            .filter(|host| host.sets.contains(&shard.set) && self.may_host_set(to, &shard.set));
+        let host = self.shards.hosts.get(to).filter(|host| {
+            host.sets.contains(&shard.set) && self.nodes().may_host_set(to, &shard.set)
+        });
         let host = host.ok_or_else(|| cannot(name, Message::HostNotInSet { node: to.clone() }))?;
         if host.is_drained {
             return Err(cannot(name, Message::HostDrained { node: to.clone() }));
         }
         let spec = &self.shards.sets[&shard.set].spec;
-        if host.away_since.is_some() || self.is_flapping(to, spec, self.cluster_time) {
+        if host.away_since.is_some() || self.shards.is_flapping(to, spec, self.now.time) {
             return Err(cannot(name, Message::HostAway { node: to.clone() }));
         }
         if let Some(label) = &spec.spread {
             let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
-            let mut others = shard.replicas.iter().filter(|it| it.node != *from);
-            if others.any(|it| value(&it.node) == host.labels.get(label)) {
-                let value = self.excerpt(host.labels.get(label).map_or("", String::as_str));
+            let mut others = shard
+                .replicas
+                .iter()
+                .filter(|replica| replica.node != *from);
+            if others.any(|replica| value(&replica.node) == host.labels.get(label)) {
+                let value = self
+                    .now
+                    .excerpt(host.labels.get(label).map_or("", String::as_str));
                 return Err(cannot(
                     name,
                     Message::SpreadConflict {
-                        label: self.excerpt(label),
+                        label: self.now.excerpt(label),
                         value,
                     },
                 ));
             }
         }
         self.edit_shard(cx, id, |shard| {
-            for replica in shard.replicas.iter_mut().filter(|it| it.node == *from) {
+            for replica in shard
+                .replicas
+                .iter_mut()
+                .filter(|replica| replica.node == *from)
+            {
                 replica.phase = ReplicaPhase::Surplus;
             }
             shard.replicas.push(Replica {
@@ -337,19 +354,24 @@ impl State {
     }
 
     fn split_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
-        let is_merging = |id: &GroupId| self.merges(*id) && self.has_replica_set(*id);
+        let is_merging = |id: &GroupId| self.shards.merges(*id) && self.shards.has_replica_set(*id);
         let upper = self.shards.index.linked_to(name).find(is_merging);
         if let Some(upper) = upper {
             self.call_off_merge(cx, upper);
             return Ok(());
         }
-        let (id, shard) = self.find_reshardable(name)?;
+        let (id, shard) = self.reader().find_reshardable(name)?;
         let set = &self.shards.sets[&shard.set];
         // No agent would load the new half.
-        if self.has(Rule::ReshardingChecks) && set.spec.group.reserved_labels().next().is_some() {
+        if self.now.has(Rule::ReshardingChecks) && set.spec.group.reserved_labels().next().is_some()
+        {
             return Err(cannot(name, Message::ManagedDatabase));
         }
-        let in_set = self.shards.shards.values().filter(|it| it.set == shard.set);
+        let in_set = self
+            .shards
+            .by_id
+            .values()
+            .filter(|other| other.set == shard.set);
         within(Quantity::Shards, in_set.count() + 1, 1, SHARDS_MAX as usize)?;
         let middle = (shard.slots.from + shard.slots.to) / 2;
         if middle == shard.slots.from {
@@ -357,15 +379,19 @@ impl State {
         }
         // The planner would call the split off at once.
         let is_lost = |node: &&NodeName| {
-            (self.shards.hosts.get(*node)).is_none_or(|it| it.is_lost(&set.spec, self.cluster_time))
+            (self.shards.hosts.get(*node)).is_none_or(|host| host.is_lost(&set.spec, self.now.time))
         };
         if let Some(node) = shard
             .wanted()
             .find(is_lost)
-            .filter(|_| self.has_replica_set(id))
+            .filter(|_| self.shards.has_replica_set(id))
         {
             let node = node.clone();
-            let is_drained = self.shards.hosts.get(&node).is_some_and(|it| it.is_drained);
+            let is_drained = self
+                .shards
+                .hosts
+                .get(&node)
+                .is_some_and(|host| host.is_drained);
             return Err(cannot(
                 name,
                 match is_drained {
@@ -374,19 +400,20 @@ impl State {
                 },
             ));
         }
-        if self.has_replica_set(id) && !self.has_room_to_lead(&shard, 1) {
+        if self.shards.has_replica_set(id) && !self.reader().has_room_to_lead(&shard, 1) {
             return Err(cannot(name, Message::NoRoomToLead));
         }
         let mut number = set.last + 1;
         // Somebody may have given an ordinary group that name.
-        while self.has(Rule::ReshardingChecks)
-            && self.group(&shard_name(&shard.set, number)).is_some()
+        while self.now.has(Rule::ReshardingChecks)
+            && self.groups.get(&shard_name(&shard.set, number)).is_some()
         {
             number += 1;
         }
         let upper = shard_name(&shard.set, number);
-        self.create_groups(cx, &[(upper.clone(), set.spec.group.clone())])?;
-        let since = self.cluster_time;
+        let group = (upper.clone(), set.spec.group.clone());
+        self.group_writer().create_groups(cx, &[group])?;
+        let since = self.now.time;
         let mut new = Shard {
             slots: Slots {
                 from: middle,
@@ -394,20 +421,21 @@ impl State {
             },
             split_from: Some(name.clone()),
             load: (shard.load / 2).max(1),
-            changed: self.revision_next(),
+            changed: self.now.revision_next(),
             ..shard.as_ref().clone()
         };
         for replica in &mut new.replicas {
             replica.phase = ReplicaPhase::Loading { since };
         }
         let created = self
-            .group_id(&upper)
+            .groups
+            .id_of(&upper)
             .expect("its group was created just above");
         self.file_shard(created, new);
         self.found_membership(cx, created);
         self.note_resharding(cx, id);
         // With a replica set, the shard keeps its slots until its leader has filled the new half.
-        if !self.has_replica_set(id) {
+        if !self.shards.has_replica_set(id) {
             self.edit_shard(cx, id, |shard| {
                 shard.slots.to = middle;
                 shard.load = (shard.load / 2).max(1);
@@ -422,28 +450,37 @@ impl State {
             .shards
             .index
             .linked_to(name)
-            .find(|it| self.is_forming(*it));
+            .find(|id| self.shards.is_forming(*id));
         if let Some(half) = half {
             self.cancel_split(cx, half);
             return Ok(());
         }
-        let (_, lower) = self.find_reshardable(name)?;
+        let (_, lower) = self.reader().find_reshardable(name)?;
         let next = self
-            .shards()
-            .find(|(_, it)| it.set == lower.set && it.slots.from == lower.slots.to);
+            .reader()
+            .iter()
+            .find(|(_, shard)| shard.set == lower.set && shard.slots.from == lower.slots.to);
         let next = next.map(|(next, _)| next.clone());
         let next = next.ok_or_else(|| cannot(name, Message::LastShard))?;
-        let (id, _) = self.find_reshardable(&next)?;
+        let (id, _) = self.reader().find_reshardable(&next)?;
         self.note_resharding(cx, id);
         self.edit_shard(cx, id, |upper| {
             upper.merges_into = Some(name.clone());
             for replica in &mut upper.replicas {
-                if !lower.replicas.iter().any(|it| it.node == replica.node) {
+                if !lower
+                    .replicas
+                    .iter()
+                    .any(|other| other.node == replica.node)
+                {
                     replica.phase = ReplicaPhase::Surplus;
                 }
             }
             for wanted in &lower.replicas {
-                if !upper.replicas.iter().any(|it| it.node == wanted.node) {
+                if !upper
+                    .replicas
+                    .iter()
+                    .any(|replica| replica.node == wanted.node)
+                {
                     upper.replicas.push(Replica {
                         node: wanted.node.clone(),
                         phase: ReplicaPhase::Planned,
@@ -461,34 +498,34 @@ impl State {
         key: SessionKey,
         name: &GroupName,
     ) -> Outcome {
-        self.unrevoked(key)?;
-        let (upper, shard) = self.find_shard(name)?;
+        self.sessions.unrevoked(key)?;
+        let (upper, shard) = self.reader().find_shard(name)?;
         let lower = shard.merges_into.clone();
         let lower = lower.ok_or_else(|| cannot(name, Message::NotMerging))?;
-        let (lower, slots) = (self.find_shard(&lower)?.0, shard.slots);
+        let (lower, slots) = (self.reader().find_shard(&lower)?.0, shard.slots);
         let set = shard.set.clone();
         let leads = |id| {
-            let group = self.by_id(id);
+            let group = self.groups.by_id(id);
             group.phase == Phase::Active && group.holder() == Some(key.id)
         };
         if !leads(upper) || !leads(lower) {
             return Err(cannot(name, Message::NotLeadingBoth));
         }
-        if self.has_replica_set(upper) {
+        if self.shards.has_replica_set(upper) {
             return Err(cannot(name, Message::HostedWithSets));
         }
-        if self.has(Rule::ReshardingChecks) && !shard.is_hosted() {
+        if self.now.has(Rule::ReshardingChecks) && !shard.is_hosted() {
             return Err(cannot(name, Message::ReplicasStillLoad));
         }
         self.end_shard(cx, upper);
         self.edit_shard(cx, lower, |shard| shard.slots.to = slots.to);
         // Its leadership may move again.
         cx.dirty.insert(lower);
-        if self.has(Rule::Planners) {
+        if self.now.has(Rule::Planners) {
             // Placements during the merge have left it out.
             self.request_placement(cx, &set, Trigger::Hosts);
         }
-        Self::done()
+        done()
     }
 }
 

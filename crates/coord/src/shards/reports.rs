@@ -6,20 +6,47 @@ use quorate_types::{
     SessionKey, ShardKey, stable_hash,
 };
 
+use super::cannot;
 use super::sets::Standing;
-use super::{Replica, ReplicaPhase, cannot};
 use crate::command::{Envelope, validate};
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::reply::{Outcome, Rejection, Reply};
-use crate::state::State;
+use crate::groups::commands::Candidacy;
+use crate::groups::shard_facts::ShardFacts;
+use crate::reply::{Outcome, Rejection, batch_outcome, done};
+use crate::shards::{Replica, ReplicaPhase, ShardReader, ShardWriter};
 
-impl State {
-    fn node_of(&self, key: SessionKey) -> Result<NodeName, Rejection> {
-        let node = self.unrevoked(key)?.node.clone();
-        node.ok_or(Rejection::NotANode { session: key.id })
+impl ShardReader<'_> {
+    /// The two kinds of node count acknowledgements differently, so they never share a set.
+    /// Only a host of a set may convert it, so that a stray node cannot lock out those with the
+    /// data.
+    fn check_no_released_hosts(&self, set: &GroupName, caller: &NodeName) -> Result<(), Rejection> {
+        let hosts = || {
+            self.shards
+                .hosts()
+                .filter(|(_, host)| host.sets.contains(set))
+        };
+        let is_host = hosts().any(|(node, _)| node == caller);
+        let other =
+            hosts().find(|(node, host)| *node != caller && (!is_host || host.away_since.is_none()));
+        if let Some((node, _)) = other {
+            let node = node.clone();
+            return Err(cannot(set, Message::HostedWithoutSets { node }));
+        }
+        let mut shards = self.iter().filter(|(_, shard)| shard.set == *set);
+        match shards.find(|(_, shard)| shard.split_from.is_some() || shard.merges_into.is_some()) {
+            Some((name, _)) => Err(cannot(name, Message::ReshardingUnfinished)),
+            None => Ok(()),
+        }
     }
 
+    pub(super) fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
+        let id = self.groups.id_of(&key.name)?;
+        (self.shards.membership_of(id)?.id == key.id).then_some(id)
+    }
+}
+
+impl ShardWriter<'_> {
     /// Offers a session's node as a host that gets its shards by directives.
     pub(super) fn host_replicas(
         &mut self,
@@ -30,14 +57,15 @@ impl State {
         stored: &[ShardKey],
     ) -> Outcome {
         let shards = format!("{set}/");
-        self.allow(&envelope.principal, Action::Contend, Some(&shards))?;
-        let node = self.node_of(key)?;
-        if self.gets_directives(&node, set) && self.shards.sets.contains_key(set) {
-            return Self::done();
+        self.roles
+            .allow(&envelope.principal, Action::Contend, Some(&shards))?;
+        let node = self.sessions.node_of(key)?;
+        if self.shards.hosts_replica_sets(&node, set) && self.shards.sets.contains_key(set) {
+            return done();
         }
         let is_first = !self.shards.replica_sets.seeds.contains_key(set);
         if is_first {
-            self.check_no_released_hosts(set, &node)?;
+            self.reader().check_no_released_hosts(set, &node)?;
         }
         self.offer_host(cx, key, set)?;
         if is_first {
@@ -50,34 +78,19 @@ impl State {
             self.adopt_copy(cx, &node, set, shard);
         }
         self.start_directives(cx, &node, set);
-        Self::done()
-    }
-
-    /// The two kinds of node count acknowledgements differently, so they never share a set.
-    /// Only a host of a set may convert it, so that a stray node cannot lock out those with the
-    /// data.
-    fn check_no_released_hosts(&self, set: &GroupName, caller: &NodeName) -> Result<(), Rejection> {
-        let hosts = || self.shard_hosts().filter(|(_, it)| it.sets.contains(set));
-        let is_host = hosts().any(|(node, _)| node == caller);
-        let other =
-            hosts().find(|(node, it)| *node != caller && (!is_host || it.away_since.is_none()));
-        if let Some((node, _)) = other {
-            let node = node.clone();
-            return Err(cannot(set, Message::HostedWithoutSets { node }));
-        }
-        let mut shards = self.shards().filter(|(_, it)| it.set == *set);
-        match shards.find(|(_, it)| it.split_from.is_some() || it.merges_into.is_some()) {
-            Some((name, _)) => Err(cannot(name, Message::ReshardingUnfinished)),
-            None => Ok(()),
-        }
+        done()
     }
 
     fn introduce_sets(&mut self, cx: &mut Context<'_>, set: &GroupName, seed: u64) {
         self.sets_mut().seeds.insert(set.clone(), seed);
-        for id in self.shards_of(set) {
+        for id in self.shards.shards_of(set) {
             self.found_membership(cx, id);
             self.edit_shard(cx, id, |shard| {
-                for replica in shard.replicas.iter_mut().filter(|it| !it.is_wanted()) {
+                for replica in shard
+                    .replicas
+                    .iter_mut()
+                    .filter(|replica| !replica.is_wanted())
+                {
                     replica.phase = ReplicaPhase::Surplus;
                 }
             });
@@ -93,19 +106,14 @@ impl State {
         set: &GroupName,
         key: &ShardKey,
     ) {
-        let Some(id) = self.find_by_key(key) else {
+        let Some(id) = self.reader().find_by_key(key) else {
             return;
         };
-        let shard = &self.shards.shards[&id];
+        let shard = &self.shards.by_id[&id];
         if shard.set == *set && shard.replica_on(node).is_none() && shard.split_from.is_none() {
             let (node, phase) = (node.clone(), ReplicaPhase::Surplus);
             self.edit_shard(cx, id, |shard| shard.replicas.push(Replica { node, phase }));
         }
-    }
-
-    pub(super) fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
-        let id = self.group_id(&key.name)?;
-        (self.membership_of(id)?.id == key.id).then_some(id)
     }
 
     /// Applies reports. Those that are out of date do nothing: a newer directive is on its way.
@@ -116,7 +124,7 @@ impl State {
         key: SessionKey,
         reports: &[ReplicaReport],
     ) -> Outcome {
-        let node = self.node_of(key)?;
+        let node = self.sessions.node_of(key)?;
         validate::batch(Quantity::Reports, reports.len())?;
         let mut refused = Vec::new();
         for (at, report) in (0..).zip(reports) {
@@ -131,10 +139,10 @@ impl State {
                     is_loaded,
                 } => self.note_progress(cx, &node, shard, *data, *is_loaded),
                 ReplicaReport::Answer { tenure, answer } => {
-                    self.answer_poll(cx, key, tenure, *answer);
+                    self.group_writer().answer_poll(cx, key, tenure, *answer);
                 }
                 ReplicaReport::Confirm { shard, version } => {
-                    if let Some(id) = self.find_by_key(shard) {
+                    if let Some(id) = self.reader().find_by_key(shard) {
                         self.confirm_change(cx, id, key.id, *version);
                     }
                 }
@@ -145,7 +153,7 @@ impl State {
                 _ => {}
             }
         }
-        Self::batch_outcome(refused)
+        batch_outcome(refused)
     }
 
     fn stand(
@@ -158,22 +166,23 @@ impl State {
         spec: &ContenderSpec,
     ) -> Result<(), Rejection> {
         let is_hosted = |id: &GroupId| {
-            let shard = &self.shards.shards[id];
-            shard.replica_on(node).is_some() && self.gets_directives(node, &shard.set)
+            let shard = &self.shards.by_id[id];
+            shard.replica_on(node).is_some() && self.shards.hosts_replica_sets(node, &shard.set)
         };
-        let Some(id) = self.find_by_key(shard).filter(is_hosted) else {
+        let Some(id) = self.reader().find_by_key(shard).filter(is_hosted) else {
             return Ok(());
         };
-        let known = self.standing_copy(id, node).map(|it| it.data);
+        let known = self.reader().standing_copy(id, node).map(|copy| copy.data);
         if known == Some(data) {
             return Ok(());
         }
         if known.is_some() {
-            self.note_poll_changed(id);
+            self.group_writer().note_poll_changed(id);
         }
-        if self.by_id(id).holder() == Some(key.id) {
+        if self.groups.by_id(id).holder() == Some(key.id) {
             // The leader has lost the copy that it was elected for.
-            self.stop_tenure(cx, id, Cause::Ordered);
+            self.group_writer().stop_tenure(cx, id, Cause::Ordered);
+            self.follow_groups(cx);
         }
         let standing = Standing {
             session: key.id,
@@ -182,24 +191,31 @@ impl State {
         };
         // First, because only a node with a copy may contend. A refused node must not be told
         // anything new, or it would ask again for ever.
-        if self.membership_of(id).and_then(|it| it.standing.get(node)) != Some(&standing) {
-            self.edit_membership(cx, id, |it| {
-                it.standing.insert(node.clone(), standing);
+        if self
+            .shards
+            .membership_of(id)
+            .and_then(|membership| membership.standing.get(node))
+            != Some(&standing)
+        {
+            self.edit_membership(cx, id, |membership| {
+                membership.standing.insert(node.clone(), standing);
                 // The last leader may be back with an older disk.
-                if let Some(winner) = it.last_winner.take_if(|winner| winner.node == *node) {
-                    it.returned_winner = Some(winner);
+                if let Some(winner) = membership
+                    .last_winner
+                    .take_if(|winner| winner.node == *node)
+                {
+                    membership.returned_winner = Some(winner);
                 }
             });
             self.align_phases(cx, id);
             cx.dirty.insert(id);
         }
-        match self.contend(cx, caller, key, &[(shard.name.clone(), spec.clone())])? {
-            Reply::Partly { refused, .. } => refused.into_iter().try_for_each(|(_, why)| Err(why)),
-            _ => {
-                cx.reassigned.insert(id);
-                Ok(())
-            }
-        }
+        let mut candidacy = Candidacy::new(self.sessions, key)?;
+        self.group_writer()
+            .contend(cx, caller, &mut candidacy, (&shard.name, spec))?;
+        self.follow_groups(cx);
+        cx.reassigned.insert(id);
+        Ok(())
     }
 
     fn note_progress(
@@ -210,19 +226,23 @@ impl State {
         data: DataId,
         is_loaded: bool,
     ) {
-        let Some(id) = self.find_by_key(shard) else {
+        let Some(id) = self.reader().find_by_key(shard) else {
             return;
         };
-        if self.leader_of(id) == Some(node) {
+        if self.reader().leader_of(id) == Some(node) {
             return self.note_giving_progress(cx, id);
         }
-        let copy = self.standing_copy(id, node);
-        if !copy.is_some_and(|it| it.data == data && !it.is_loaded) {
+        let copy = self.reader().standing_copy(id, node);
+        if !copy.is_some_and(|copy| copy.data == data && !copy.is_loaded) {
             return;
         }
-        let now = self.cluster_time;
+        let now = self.now.time;
         self.edit_shard(cx, id, |shard| {
-            for replica in shard.replicas.iter_mut().filter(|it| it.node == *node) {
+            for replica in shard
+                .replicas
+                .iter_mut()
+                .filter(|replica| replica.node == *node)
+            {
                 if let ReplicaPhase::Loading { since } = &mut replica.phase {
                     *since = now;
                 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::level::Rule;
-use crate::state::State;
+use crate::shards::{ShardStore, ShardWriter};
 
 /// Why a set needs a placement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl Requests {
 
     pub(super) fn has(&self, set: &GroupName, trigger: Trigger) -> bool {
         self.of(set)
-            .is_some_and(|it| it.open.contains_key(&trigger))
+            .is_some_and(|requests| requests.open.contains_key(&trigger))
     }
 
     pub(super) fn forget(&mut self, set: &GroupName) {
@@ -64,26 +64,28 @@ impl Requests {
     }
 }
 
-impl State {
+impl ShardStore {
     /// Whether an operator's order about a set has yet to be turned into moves.
     #[must_use]
     pub fn awaits_placement(&self, set: &GroupName) -> bool {
         let orders = [Trigger::Created, Trigger::Order, Trigger::Rebalance];
         orders
             .into_iter()
-            .any(|it| self.shards.requests.has(set, it))
+            .any(|trigger| self.requests.has(set, trigger))
     }
+}
 
+impl ShardWriter<'_> {
     pub(super) fn request_placement(
         &mut self,
         cx: &mut Context<'_>,
         set: &GroupName,
         trigger: Trigger,
     ) {
-        if !self.has(Rule::Planners) {
+        if !self.now.has(Rule::Planners) {
             return self.place_at_level2(cx, set, trigger);
         }
-        let (since, revision) = (self.cluster_time, self.revision_next());
+        let (since, revision) = (self.now.time, self.now.revision_next());
         let request = self.requests_mut(set).open.entry(trigger);
         request.or_insert(Request { since, revision }).revision = revision;
         cx.changed = true;
@@ -100,7 +102,7 @@ impl State {
     }
 
     fn requests_mut(&mut self, set: &GroupName) -> &mut SetRequests {
-        Arc::make_mut(&mut self.shards)
+        Arc::make_mut(self.shards)
             .requests
             .0
             .entry(set.clone())

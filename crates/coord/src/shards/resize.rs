@@ -5,11 +5,12 @@ use quorate_text::{Message, Quantity};
 use quorate_types::{ElectionPolicy, GroupName, NodeName};
 use serde::{Deserialize, Serialize};
 
-use super::{REPLICAS_MAX, ShardHost, cannot};
+use super::cannot;
 use crate::command::validate::within;
 use crate::context::Context;
-use crate::reply::{Outcome, Rejection};
-use crate::state::State;
+use crate::groups::shard_facts::ShardFacts;
+use crate::reply::{Outcome, Rejection, done};
+use crate::shards::{REPLICAS_MAX, ShardHost, ShardWriter};
 
 /// A change of a set's size by one named node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +25,7 @@ pub struct Resize {
     pub replicas: u32,
 }
 
-impl State {
+impl ShardWriter<'_> {
     pub(super) fn resize_set(&mut self, cx: &mut Context<'_>, resize: &Resize) -> Outcome {
         let Resize {
             set,
@@ -37,27 +38,27 @@ impl State {
             .ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?
             .spec
             .clone();
-        let shards = self.shards_of(&set);
+        let shards = self.shards.shards_of(&set);
         within(Quantity::Shards, shards.len(), 1, 1)?;
         let has_replica = |node: &NodeName| {
-            self.shards.shards[&shards[0]]
+            self.shards.by_id[&shards[0]]
                 .replicas
                 .iter()
-                .any(|it| it.node == *node)
+                .any(|replica| replica.node == *node)
         };
         // The caller's role may reach no other set.
         let is_own = |host: &ShardHost| host.sets.iter().eq([&set]);
         let host = self.shards.hosts.get(&node);
-        if host.map_or(is_added, |it| !is_own(it)) {
+        if host.map_or(is_added, |host| !is_own(host)) {
             return Err(cannot(&set, Message::HostNotInSet { node }));
         }
-        if is_added && !has_replica(&node) && host.is_some_and(|it| it.away_since.is_some()) {
+        if is_added && !has_replica(&node) && host.is_some_and(|host| host.away_since.is_some()) {
             return Err(cannot(&set, Message::HostAway { node }));
         }
         // Fewer would remove a node that nobody has named, and more would add one.
-        let others = self.shards.shards[&shards[0]]
+        let others = self.shards.by_id[&shards[0]]
             .wanted()
-            .filter(|it| **it != node);
+            .filter(|other| **other != node);
         let replicas = others.count() as u32 + u32::from(is_added);
         within(Quantity::Replicas, resize.replicas, replicas, replicas)?;
         let acks = spec.acks();
@@ -70,7 +71,7 @@ impl State {
             .shards
             .hosts
             .iter()
-            .filter(|(name, it)| is_own(it) && (**name == node || !has_replica(name)));
+            .filter(|(name, host)| is_own(host) && (**name == node || !has_replica(name)));
         let hosts: Vec<_> = hosts.map(|(name, _)| name.clone()).collect();
         self.change_shards(cx, &set, &spec)?;
         for name in hosts {
@@ -78,6 +79,6 @@ impl State {
             drained.expect("it was found among the hosts");
         }
         cx.changed = true;
-        Self::done()
+        done()
     }
 }

@@ -15,15 +15,14 @@ use quorate_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Replica, ReplicaPhase, Shard, cannot};
+use super::cannot;
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::group::{Group, HISTORY_MAX};
-use crate::groups::tally::Electorate;
-use crate::level::Rule;
+use crate::groups::shard_facts::ShardFacts;
 use crate::reply::Rejection;
+use crate::shards::{ReplicaPhase, Shard, ShardReader, ShardStore, ShardWriter};
 use crate::snapshot::bounded;
-use crate::state::State;
 
 /// The copy with which a session contends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,7 +100,9 @@ impl SetStore {
     pub(super) fn check(&self, shards: &OrdMap<GroupId, Arc<Shard>>) -> Result<(), String> {
         for (id, shard) in shards {
             let membership = self.memberships.get(id);
-            let mut members = membership.iter().flat_map(|it| &it.set.members);
+            let mut members = membership
+                .iter()
+                .flat_map(|membership| &membership.set.members);
             let is_right = membership.is_some() == self.seeds.contains_key(&shard.set)
                 && members.all(|member| shard.replica_on(&member.node).is_some());
             if !is_right {
@@ -134,25 +135,24 @@ impl SetStore {
     }
 }
 
-impl State {
-    /// A shard's replica set, if its set has them.
-    #[must_use]
-    pub fn membership(&self, shard: &GroupName) -> Option<&Membership> {
-        self.membership_of(self.group_id(shard)?)
-    }
-
+impl ShardStore {
     pub(super) fn membership_of(&self, id: GroupId) -> Option<&Membership> {
-        let memberships = &self.shards.replica_sets.memberships;
+        let memberships = &self.replica_sets.memberships;
         memberships.get(&id).map(Arc::as_ref)
-    }
-
-    pub(crate) fn has_replica_set(&self, id: GroupId) -> bool {
-        self.shards.replica_sets.memberships.contains_key(&id)
     }
 
     /// Whether a restored shard has yet to have its first poll, which all members must answer.
     pub(crate) fn awaits_all_members(&self, id: GroupId) -> bool {
-        self.membership_of(id).is_some_and(|it| it.is_restored)
+        self.membership_of(id)
+            .is_some_and(|membership| membership.is_restored)
+    }
+}
+
+impl<'a> ShardReader<'a> {
+    /// A shard's replica set, if its set has them.
+    #[must_use]
+    pub fn membership(&self, shard: &GroupName) -> Option<&'a Membership> {
+        self.shards.membership_of(self.groups.id_of(shard)?)
     }
 
     /// Refuses a policy for one shard. W follows the set's spec, so it would have no effect.
@@ -161,15 +161,82 @@ impl State {
         name: &GroupName,
         spec: &GroupSpec,
     ) -> Result<(), Rejection> {
-        let shard = self.group(name).filter(|it| self.has_replica_set(it.id));
-        match shard.is_some_and(|it| it.spec.policy != spec.policy) {
+        let shard = self
+            .groups
+            .get(name)
+            .filter(|group| self.shards.has_replica_set(group.id));
+        match shard.is_some_and(|group| group.spec.policy != spec.policy) {
             true => Err(cannot(name, Message::PolicyOfSet)),
             false => Ok(()),
         }
     }
 
+    pub(super) fn shard_key(&self, id: GroupId) -> Option<ShardKey> {
+        Some(ShardKey {
+            id: self.shards.membership_of(id)?.id,
+            name: self.groups.by_id(id).key.name.clone(),
+        })
+    }
+
+    /// The copy with which a node contends for a shard.
+    pub(super) fn standing_copy(&self, id: GroupId, node: &NodeName) -> Option<Standing> {
+        let standing = self.shards.membership_of(id)?.standing.get(node)?;
+        let (session, _) = self.standing_for(id, node)?;
+        (session.id == standing.session).then_some(*standing)
+    }
+
+    /// Whether a node contends with a copy that is a member.
+    pub(super) fn stands_as_member(&self, id: GroupId, node: &NodeName) -> bool {
+        let session = self.standing_for(id, node).map(|(session, _)| session.id);
+        let copy = session.and_then(|session| self.shards.copy_of(id, node, session));
+        copy.is_some_and(|copy| copy.is_member)
+    }
+
+    /// Whether a node has started since the shard's leader last confirmed a change. Its copy may be
+    /// the last one: the sessions of the others outlive their processes, and their disks.
+    pub(super) fn is_unvouched(&self, id: GroupId, node: &NodeName) -> bool {
+        let session = self.sessions.of_node(node);
+        let both = session.zip(self.shards.membership_of(id));
+        both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
+    }
+
+    /// The shards of whose replica set a node is a member, or is about to be. It may be down.
+    pub(crate) fn shards_with_member(self, node: &'a NodeName) -> impl Iterator<Item = &'a Group> {
+        let is_member = |id: &GroupId| {
+            let mut sets = self
+                .shards
+                .membership_of(*id)
+                .into_iter()
+                .flat_map(|membership| membership.sets());
+            sets.any(|set| set.member_on(node).is_some())
+        };
+        (self.shards.index.on_node(node).filter(is_member)).map(|id| self.groups.by_id(id))
+    }
+
+    /// Whether a node has a session, and has yet to open some of the copies that it hosts.
+    pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
+        let Some(session) = self.sessions.session_of(node) else {
+            return false;
+        };
+        self.shards.index.on_node(node).any(|id| {
+            let replica = self.shards.by_id[&id].replica_on(node);
+            let opened_by =
+                |membership: &Membership| membership.standing.get(node).map(|copy| copy.session);
+            replica.is_some_and(|replica| replica.phase == ReplicaPhase::Hosted)
+                && (self.shards.membership_of(id))
+                    .is_some_and(|membership| opened_by(membership) != Some(session))
+        })
+    }
+
+    /// Whether a node's copy is outside the group's replica set, so that it cannot take over.
+    pub(crate) fn is_outsider(&self, id: GroupId, node: &NodeName) -> bool {
+        self.shards.has_replica_set(id) && !self.stands_as_member(id, node)
+    }
+}
+
+impl ShardWriter<'_> {
     pub(super) fn sets_mut(&mut self) -> &mut SetStore {
-        &mut Arc::make_mut(&mut self.shards).replica_sets
+        &mut Arc::make_mut(self.shards).replica_sets
     }
 
     /// Changes a replica set, and has the shard's nodes told.
@@ -179,7 +246,11 @@ impl State {
         id: GroupId,
         change: impl FnOnce(&mut Membership),
     ) {
-        let wanted = self.shards.sets[&self.shards.shards[&id].set].spec.acks();
+        debug_assert!(
+            cx.notices.is_empty(),
+            "shards change before they have followed their groups"
+        );
+        let wanted = self.shards.sets[&self.shards.by_id[&id].set].spec.acks();
         let store = self.sets_mut();
         let membership = store.memberships.get_mut(&id);
         let membership = Arc::make_mut(membership.expect("the caller found the replica set"));
@@ -195,12 +266,12 @@ impl State {
 
     /// Gives a shard an empty replica set, if its set has them.
     pub(super) fn found_membership(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let set = &self.shards.shards[&id].set;
+        let set = &self.shards.by_id[&id].set;
         let Some(seed) = self.shards.replica_sets.seeds.get(set) else {
             return;
         };
-        let version = self.revision_next();
-        let numbers = [*seed, id.0, version.0, self.cluster_time.0];
+        let version = self.now.revision_next();
+        let numbers = [*seed, id.0, version.0, self.now.time.0];
         let membership = Membership {
             id: ShardId(stable_hash(numbers.into_iter().flat_map(u64::to_le_bytes))),
             epoch: 1,
@@ -208,7 +279,7 @@ impl State {
             version,
             change: None,
             starts: Vec::new(),
-            progressed_at: self.cluster_time,
+            progressed_at: self.now.time,
             gives: 0,
             confirmed: Revision::ZERO,
             last_winner: None,
@@ -220,119 +291,9 @@ impl State {
         cx.reassigned.insert(id);
     }
 
-    pub(super) fn shard_key(&self, id: GroupId) -> Option<ShardKey> {
-        Some(ShardKey {
-            id: self.membership_of(id)?.id,
-            name: self.by_id(id).key.name.clone(),
-        })
-    }
-
-    /// The copy with which a node contends for a shard.
-    pub(super) fn standing_copy(&self, id: GroupId, node: &NodeName) -> Option<Standing> {
-        let standing = self.membership_of(id)?.standing.get(node)?;
-        let (session, _) = self.standing_for(id, node)?;
-        (session.id == standing.session).then_some(*standing)
-    }
-
-    /// Whether a node contends with a copy that is a member.
-    pub(super) fn stands_as_member(&self, id: GroupId, node: &NodeName) -> bool {
-        let member = self.membership_of(id).and_then(|it| it.set.member_on(node));
-        let standing = self.standing_copy(id, node);
-        member.is_some_and(|member| standing.is_some_and(|it| it.data == member.data))
-    }
-
-    /// Whether a node has started since the shard's leader last confirmed a change. Its copy may be
-    /// the last one: the sessions of the others outlive their processes, and their disks.
-    pub(super) fn is_unvouched(&self, id: GroupId, node: &NodeName) -> bool {
-        let session = self.node(node).and_then(|it| self.session(it.session?));
-        let both = session.zip(self.membership_of(id));
-        both.is_some_and(|(session, membership)| session.key.created > membership.confirmed)
-    }
-
-    /// The shards of whose replica set a node is a member, or is about to be. It may be down.
-    pub(crate) fn shards_with_member<'a>(
-        &'a self,
-        node: &'a NodeName,
-    ) -> impl Iterator<Item = &'a Group> {
-        let is_member = |id: &GroupId| {
-            let mut sets = self.membership_of(*id).into_iter().flat_map(|it| it.sets());
-            sets.any(|it| it.member_on(node).is_some())
-        };
-        (self.shards.index.on_node(node).filter(is_member)).map(|id| self.by_id(id))
-    }
-
-    /// Whether a node has a session, and has yet to open some of the copies that it hosts.
-    pub(crate) fn is_opening_copies(&self, node: &NodeName) -> bool {
-        let Some(session) = self.node(node).and_then(|it| it.session) else {
-            return false;
-        };
-        self.shards.index.on_node(node).any(|id| {
-            let replica = self.shards.shards[&id].replica_on(node);
-            let opened_by = |it: &Membership| it.standing.get(node).map(|it| it.session);
-            replica.is_some_and(|it| it.phase == ReplicaPhase::Hosted)
-                && (self.membership_of(id)).is_some_and(|it| opened_by(it) != Some(session))
-        })
-    }
-
-    /// Whether a node may answer a group's poll for this copy.
-    pub(crate) fn may_answer_for(&self, id: GroupId, node: &NodeName, data: DataId) -> bool {
-        let copy = self.standing_copy(id, node);
-        !self.has_replica_set(id) || copy.is_some_and(|it| it.data == data)
-    }
-
-    /// Whether a node's copy is outside the group's replica set, so that it cannot take over.
-    pub(crate) fn is_outsider(&self, id: GroupId, node: &NodeName) -> bool {
-        self.has_replica_set(id) && !self.stands_as_member(id, node)
-    }
-
-    /// Whether a new half of a split must not be elected yet, because another leader may still
-    /// serve its slots. Without a replica set, a node shows that it knows of the split by
-    /// contending.
-    #[must_use]
-    pub fn awaits_split(&self, group: &Group) -> bool {
-        let shard = self.shards.shards.get(&group.id);
-        let Some((shard, parent)) = shard.and_then(|it| Some((it, it.split_from.as_ref()?))) else {
-            return false;
-        };
-        let is_unaware = |replica: &Replica| {
-            let parent = self.group_id(parent);
-            matches!(replica.phase, ReplicaPhase::Loading { .. })
-                && parent.is_some_and(|id| self.standing_for(id, &replica.node).is_some())
-        };
-        self.has_replica_set(group.id)
-            || self.has(Rule::SplitAwaitsNodes)
-                && !group.was_led()
-                && shard.replicas.iter().any(is_unaware)
-    }
-
-    /// Whose answers count in a shard's poll.
-    pub(crate) fn shard_electorate(&self, group: &Group) -> Option<Electorate<'_>> {
-        let shard = self.shards.shards.get(&group.id)?;
-        let nodes = |is: fn(&Replica) -> bool| {
-            let replicas = shard.replicas.iter().filter(|it| is(it));
-            replicas.map(|it| it.node.clone()).collect()
-        };
-        Some(match self.membership_of(group.id) {
-            None => Electorate::Nodes {
-                voters: nodes(Replica::has_data),
-                spare: self.shards.sets[&shard.set].spec.acks() as usize,
-            },
-            Some(membership) if !membership.set.members.is_empty() => Electorate::Members {
-                set: &membership.set,
-                last_winner: membership.last_winner.as_ref(),
-                returned_winner: membership.returned_winner.as_ref(),
-                last_token: (membership.starts.last()).map_or(FencingToken::ZERO, |it| it.0),
-                restored: membership.is_restored.then_some(membership.version),
-            },
-            Some(membership) if membership.is_restored => Electorate::Unknown,
-            Some(_) if group.was_led() => Electorate::Founders(nodes(|_| true)),
-            Some(_) => Electorate::Founders(Vec::new()),
-        })
-    }
-
     /// Records a poll's winner. After a first election or an accepted loss only the winner is known
     /// to have the data, so the set starts from it alone.
-    pub(crate) fn on_poll_won(
+    pub(super) fn on_poll_won(
         &mut self,
         cx: &mut Context<'_>,
         id: GroupId,
@@ -340,7 +301,7 @@ impl State {
         answer: PollAnswer,
         is_loss: bool,
     ) {
-        let Some(membership) = self.membership_of(id) else {
+        let Some(membership) = self.shards.membership_of(id) else {
             return;
         };
         let starts_anew = is_loss || membership.set.members.is_empty();
@@ -348,8 +309,8 @@ impl State {
             node: node.clone(),
             data: answer.data,
         };
-        let acks = self.shards.sets[&self.shards.shards[&id].set].spec.acks();
-        let (token, version) = (self.by_id(id).token_last, self.revision_next());
+        let acks = self.shards.sets[&self.shards.by_id[&id].set].spec.acks();
+        let (token, version) = (self.groups.by_id(id).token_last, self.now.revision_next());
         self.edit_membership(cx, id, |membership| {
             if starts_anew {
                 membership.set = ReplicaSet::new(vec![winner.clone()], acks);
@@ -374,18 +335,19 @@ impl State {
     /// data as far as is known. The others queue for loading.
     pub(super) fn align_phases(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let membership = self
+            .shards
             .membership_of(id)
             .expect("the caller found the replica set");
         let is_member = |node: &NodeName| {
             let standing = membership.standing.get(node);
             let member = membership.set.member_on(node);
-            member.is_some_and(|member| standing.is_none_or(|it| it.data == member.data))
+            member.is_some_and(|member| standing.is_none_or(|copy| copy.data == member.data))
         };
-        let shard = &self.shards.shards[&id];
+        let shard = &self.shards.by_id[&id];
         let is_settled = !membership.set.members.is_empty() && shard.split_from.is_none();
-        let phases = shard.replicas.iter().map(|it| match it.phase {
-            phase if !is_settled || !it.is_wanted() => phase,
-            _ if is_member(&it.node) => ReplicaPhase::Hosted,
+        let phases = shard.replicas.iter().map(|replica| match replica.phase {
+            phase if !is_settled || !replica.is_wanted() => phase,
+            _ if is_member(&replica.node) => ReplicaPhase::Hosted,
             ReplicaPhase::Hosted => ReplicaPhase::Planned,
             phase => phase,
         });

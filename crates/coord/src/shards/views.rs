@@ -8,10 +8,11 @@ use quorate_types::{
 
 use crate::context::Context;
 use crate::groups::GroupId;
-use crate::operations::condition::Condition;
+use crate::groups::shard_facts::ShardFacts;
+use crate::nodes::facts::Condition;
 use crate::reply::{Rejection, excerpt};
-use crate::shards::{Replica, ReplicaPhase, Shard};
-use crate::state::State;
+use crate::shards::handles::ShardTrial;
+use crate::shards::{Replica, ReplicaPhase, Shard, ShardReader, ShardStore};
 
 /// What an order about shards would do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,14 +23,25 @@ pub struct ShardPreview {
     pub effect: Option<String>,
 }
 
-impl State {
+impl ShardStore {
+    fn lacks_replicas(&self, shard: &Shard) -> Option<String> {
+        let spec = &self.sets[&shard.set].spec;
+        let (has, asked) = (shard.wanted().count(), spec.replicas as usize);
+        let with = spec.spread.as_deref().map(excerpt);
+        let with = with.map_or_else(String::new, |label| format!(" with another {label:?}"));
+        (has < asked)
+            .then(|| format!("it has {has} of {asked} replicas: no other node{with} can host one"))
+    }
+}
+
+impl ShardReader<'_> {
     /// How a shard's replica stands, for people.
     #[must_use]
     pub fn replica_status(&self, shard: &GroupName, replica: &Replica) -> ReplicaStatus {
-        let Some(id) = self.group_id(shard) else {
+        let Some(id) = self.groups.id_of(shard) else {
             return ReplicaStatus::Away;
         };
-        let group = self.by_id(id);
+        let group = self.groups.by_id(id);
         let leads = matches!(group.phase, Phase::Active | Phase::Draining);
         let tenure = group.tenure.as_ref().filter(|_| leads);
         if tenure.and_then(|tenure| tenure.node.as_ref()) == Some(&replica.node) {
@@ -45,14 +57,20 @@ impl State {
     }
 
     fn is_away(&self, node: &NodeName) -> bool {
-        self.node(node).is_none_or(|node| node.session.is_none())
+        self.sessions
+            .node(node)
+            .is_none_or(|node| node.session.is_none())
     }
 
     /// What a shard waits for, for people.
     #[must_use]
     pub fn shard_waits_for(&self, name: &GroupName, shard: &Shard) -> Option<String> {
-        let id = self.group_id(name)?;
-        if let Some(parent) = shard.split_from.as_ref().filter(|_| self.is_forming(id)) {
+        let id = self.groups.id_of(name)?;
+        if let Some(parent) = shard
+            .split_from
+            .as_ref()
+            .filter(|_| self.shards.is_forming(id))
+        {
             if !self.has_room_to_lead(shard, 0) {
                 return Some(
                     "its nodes are cordoned, or lead as many groups as they may".to_owned(),
@@ -61,28 +79,30 @@ impl State {
             return Some(format!("the leader of {parent:?} moves its data here"));
         }
         let mut replicas = shard.replicas.iter();
-        let moves = replicas.find_map(|it| self.move_waits_for(id, it));
+        let moves = replicas.find_map(|replica| self.move_waits_for(id, replica));
         let stays = || {
             shard
                 .replicas
                 .iter()
-                .find_map(|it| self.stays_because(id, it))
+                .find_map(|replica| self.stays_because(id, replica))
         };
         let merges = || {
             let into = shard.merges_into.as_ref()?;
             Some(format!("its leader moves the data to {into:?}"))
         };
         let unplaced = || {
-            self.awaits_placement(&shard.set)
+            self.shards
+                .awaits_placement(&shard.set)
                 .then(|| "the leading server is still planning the last order".to_owned())
         };
         let why = moves
             .or_else(unplaced)
-            .or_else(|| self.lacks_replicas(shard))
+            .or_else(|| self.shards.lacks_replicas(shard))
             .or_else(stays)
             .or_else(merges);
         let mut replicas = shard.replicas.iter();
-        let is_led = replicas.any(|it| self.replica_status(name, it) == ReplicaStatus::Leads);
+        let is_led =
+            replicas.any(|replica| self.replica_status(name, replica) == ReplicaStatus::Leads);
         match (is_led, why) {
             (true, why) => why,
             (false, Some(why)) => Some(format!("nobody leads it; {why}")),
@@ -95,24 +115,26 @@ impl State {
         Some(match replica.phase {
             _ if self.is_away(node) => format!("node {node:?} is away"),
             ReplicaPhase::Loading { .. }
-                if self.standing_copy(id, node).is_some_and(|it| it.is_loaded) =>
+                if self
+                    .standing_copy(id, node)
+                    .is_some_and(|copy| copy.is_loaded) =>
             {
                 format!("node {node:?} has loaded it, and its leader is to confirm that")
             }
             ReplicaPhase::Loading { .. } | ReplicaPhase::Planned
-                if self.has_replica_set(id) && self.leader_of(id).is_none() =>
+                if self.shards.has_replica_set(id) && self.leader_of(id).is_none() =>
             {
                 format!("node {node:?} has no leader to copy from")
             }
-            ReplicaPhase::Loading { since } if self.has_replica_set(id) => {
-                let seconds = self.cluster_time.ms_since(since) / 1_000;
+            ReplicaPhase::Loading { since } if self.shards.has_replica_set(id) => {
+                let seconds = self.now.time.ms_since(since) / 1_000;
                 format!("node {node:?} loads it; its last progress was {seconds} s ago")
             }
             ReplicaPhase::Loading { since } => {
-                let seconds = self.cluster_time.ms_since(since) / 1_000;
+                let seconds = self.now.time.ms_since(since) / 1_000;
                 format!("node {node:?} loads it, for {seconds} s so far")
             }
-            ReplicaPhase::Planned if super::planner::waits_for_calm(self, id) => {
+            ReplicaPhase::Planned if super::planner::waits_for_calm(*self, id) => {
                 format!("node {node:?} loads it once the cluster is no longer degraded")
             }
             ReplicaPhase::Planned => format!("node {node:?} loads others first"),
@@ -124,15 +146,6 @@ impl State {
         })
     }
 
-    fn lacks_replicas(&self, shard: &Shard) -> Option<String> {
-        let spec = &self.shards.sets[&shard.set].spec;
-        let (has, asked) = (shard.wanted().count(), spec.replicas as usize);
-        let with = spec.spread.as_deref().map(excerpt);
-        let with = with.map_or_else(String::new, |label| format!(" with another {label:?}"));
-        (has < asked)
-            .then(|| format!("it has {has} of {asked} replicas: no other node{with} can host one"))
-    }
-
     /// Why a node keeps a replica that it is to give up.
     fn stays_because(&self, id: GroupId, replica: &Replica) -> Option<String> {
         let node = &replica.node;
@@ -140,30 +153,34 @@ impl State {
             let until = self.retirement_waits_for(id);
             return Some(format!("node {node:?} keeps it until {until}"));
         }
-        let spec = &self.shards.sets[&self.shards.shards[&id].set].spec;
-        if self.is_flapping(node, spec, self.cluster_time) {
+        let spec = &self.shards.sets[&self.shards.by_id[&id].set].spec;
+        if self.shards.is_flapping(node, spec, self.now.time) {
             return Some(format!("node {node:?} keeps losing its session"));
         }
-        let is_drained = self.shards.hosts.get(node).is_some_and(|it| it.is_drained);
+        let is_drained = self
+            .shards
+            .hosts
+            .get(node)
+            .is_some_and(|host| host.is_drained);
         is_drained.then(|| format!("no other node can host it instead of {node:?}"))
     }
 
     fn retirement_waits_for(&self, id: GroupId) -> String {
-        let shard = &self.shards.shards[&id];
+        let shard = &self.shards.by_id[&id];
         if self.shards.sets[&shard.set].is_restored {
             return format!("`quorate shards rebalance {}` ends the restore", shard.set);
         }
         let closed = shard
             .wanted()
-            .find_map(|node| match self.node(node)?.admission {
-                NodeAdmission::Open => (self.condition_of(node) < Condition::Well)
+            .find_map(|node| match self.sessions.node(node)?.admission {
+                NodeAdmission::Open => (self.nodes.facts(node).condition < Condition::Well)
                     .then(|| format!("node {node:?} is healthy; see `quorate op agents`")),
                 NodeAdmission::Cordoned => Some(format!("node {node:?} is no longer cordoned")),
                 NodeAdmission::Draining => Some(format!("node {node:?} is no longer drained")),
             });
-        closed.unwrap_or_else(|| match self.by_id(id).pending {
+        closed.unwrap_or_else(|| match self.groups.by_id(id).pending {
             Some(_) => "a handover is over; see `quorate why`".to_owned(),
-            None if self.by_id(id).calm_until > self.cluster_time => {
+            None if self.groups.by_id(id).calm_until > self.now.time => {
                 "the pause after the last election or handover is over".to_owned()
             }
             None => "enough others can lead".to_owned(),
@@ -175,13 +192,16 @@ impl State {
     /// # Errors
     /// Those of the order.
     pub fn preview_shards(&self, order: &ShardOrder) -> Result<ShardPreview, Rejection> {
-        let mut twin = self.clone();
-        let mut events = Vec::new();
-        twin.steer_shards(&mut Context::new(&mut events), order)?;
-        twin.place_ordered_sets();
+        let mut ordered = ShardTrial::new(*self);
+        ordered
+            .writer()
+            .steer_shards(&mut Context::new(&mut Vec::new()), order)?;
+        let ordered = ordered.reader();
+        let placed = ordered.place_ordered_sets();
+        let twin = placed.reader();
         let mut moves = Vec::new();
-        for (id, after) in &twin.shards.shards {
-            let Some(before) = self.shards.shards.get(id).filter(|it| *it != after) else {
+        for (id, after) in &twin.shards.by_id {
+            let Some(before) = self.shards.by_id.get(id).filter(|shard| *shard != after) else {
                 continue;
             };
             let nodes = |shard: &Shard| shard.wanted().cloned().collect::<BTreeSet<_>>();
@@ -192,7 +212,7 @@ impl State {
                 if from.is_none() && to.is_none() {
                     break;
                 }
-                let shard = self.by_id(*id).key.name.clone();
+                let shard = self.groups.by_id(*id).key.name.clone();
                 moves.push(ShardMove { shard, from, to });
             }
         }
@@ -200,11 +220,12 @@ impl State {
         Ok(ShardPreview { moves, effect })
     }
 
-    fn effect(&self, twin: &Self, order: &ShardOrder) -> Option<String> {
+    fn effect(&self, twin: &ShardReader<'_>, order: &ShardOrder) -> Option<String> {
         match order {
             ShardOrder::Drain { node } => {
-                let stays = |(_, shard): &(&GroupName, &Shard)| shard.wanted().any(|it| it == node);
-                match twin.shards().filter(stays).count() {
+                let stays =
+                    |(_, shard): &(&GroupName, &Shard)| shard.wanted().any(|other| other == node);
+                match twin.iter().filter(stays).count() {
                     0 => None,
                     stay => Some(format!(
                         "{stay} replicas stay on {node}: no other node can host them"
@@ -212,26 +233,27 @@ impl State {
                 }
             }
             ShardOrder::Split { shard } => {
-                if (self.shards()).any(|(_, it)| it.merges_into.as_ref() == Some(shard)) {
+                if (self.iter()).any(|(_, other)| other.merges_into.as_ref() == Some(shard)) {
                     return Some("its merge is called off".to_owned());
                 }
-                let mut all = twin.shards();
-                let (new, found) = all.find(|(_, it)| it.split_from.as_ref() == Some(shard))?;
+                let mut all = twin.iter();
+                let (new, found) =
+                    all.find(|(_, other)| other.split_from.as_ref() == Some(shard))?;
                 Some(format!("{new} gets the slots {}", found.slots))
             }
             ShardOrder::Merge { shard } => {
-                let is_splitting = |state: &Self| {
-                    (state.shards()).any(|(_, it)| it.split_from.as_ref() == Some(shard))
+                let is_splitting = |state: &ShardReader<'_>| {
+                    (state.iter()).any(|(_, other)| other.split_from.as_ref() == Some(shard))
                 };
                 if is_splitting(self) && !is_splitting(twin) {
                     return Some("its split is called off instead".to_owned());
                 }
-                let mut all = twin.shards();
-                let (ends, _) = all.find(|(_, it)| it.merges_into.as_ref() == Some(shard))?;
+                let mut all = twin.iter();
+                let (ends, _) = all.find(|(_, other)| other.merges_into.as_ref() == Some(shard))?;
                 Some(format!("{ends} ends once {shard} has its data"))
             }
             ShardOrder::Delete { set } => {
-                let count = self.shards().filter(|(_, shard)| shard.set == *set).count();
+                let count = self.iter().filter(|(_, shard)| shard.set == *set).count();
                 Some(format!(
                     "{count} shards end, and their nodes forget the data"
                 ))

@@ -7,10 +7,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_record::Frontier;
 use quorate_text::Message;
 use quorate_types::{DriftBound, Revision};
 
-use crate::kv::commands::Alarms;
+use crate::apply::kv::Alarms;
+use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::level::Rule;
 use crate::state::State;
 
@@ -47,7 +49,7 @@ impl State {
         self.kv.raise(RESTORE_RAISE);
         if self.has(Rule::RestoreRaisesAllNumbers) {
             self.auth.raise(RESTORE_RAISE);
-            self.raise_change_numbers();
+            self.access.raise_change_numbers();
         }
     }
 
@@ -58,7 +60,10 @@ impl State {
     /// has passed in the new cluster's time.
     #[must_use]
     pub fn restored(mut self, restore: &Restore) -> Self {
-        let nodes = self.sessions().filter(|session| session.node.is_some());
+        let nodes = self
+            .sessions
+            .iter()
+            .filter(|session| session.node.is_some());
         let longest = nodes.map(|session| session.ttl_ms).max().unwrap_or(0);
         let longest = Duration::from_millis(longest.max(restore.ttl_ms_longest));
         let wait = restore
@@ -70,29 +75,49 @@ impl State {
         let granting_from = self.cluster_time.plus_ms(wait_ms);
         // First, because everything written below belongs to the new history.
         self.skip_epoch();
-        self.void_groups(granting_from);
-        self.expect_sessions();
-        self.end_bound_sessions();
-        self.forget_marks();
+        for name in self.group_writer().void_groups(granting_from) {
+            self.kv.write_own(GROUP_KEYS_PREFIX, vec![(name, None)]);
+        }
+        self.operation_writer().expect_sessions();
+        self.sessions.end_bound_sessions(&mut self.kv);
+        self.sessions.forget_marks();
         // These are about the old cluster's servers and tenures.
         self.alarms = Alarms::new();
         self.members = Arc::default();
         Arc::make_mut(&mut self.divergences).forget_open();
         // They may have been rejected or made after the snapshot.
-        self.drop_waiting_changes();
+        self.access.drop_waiting_changes();
         self.overload = Arc::new(self.overload.restored());
         self.record = Arc::new(self.record.of_new_cluster());
         self.operations = Arc::new(self.operations.restored(
-            &self.text(Message::ClusterRestored),
+            &self.now().text(Message::ClusterRestored),
             self.has(Rule::Planners).then_some(self.revision),
         ));
-        self.shards = Arc::new(
-            self.shards
-                .restored(self.cluster_time, self.has(Rule::Planners)),
-        );
+        self.shards = Arc::new(self.shards.restored(self.now()));
 
-        self.rebuild();
-        self.write_all_group_keys();
+        self.group_writer().rebuild();
+        self.groups.write_all_group_keys(&mut self.kv);
         self
+    }
+
+    /// Revokes the leases with a TTL of at most `ttl_ms_max`: they cannot be renewed, and end after
+    /// that TTL. Only for a [restored](Self::restored) state.
+    ///
+    /// Any of them may have taken a lock after the snapshot. Its owner would never learn that the
+    /// lock's key is lost, since it only checks that its keep-alives are answered.
+    pub fn revoke_leases(&mut self, ttl_ms_max: u64) {
+        self.sessions.revoke_leases(ttl_ms_max);
+    }
+
+    /// Grants no tenure for at least `ms` from the state's time, because a session that this state
+    /// does not know may lead for so long. Only for a state that is saved, never for a served one.
+    pub fn delay_granting(&mut self, ms: u64) {
+        self.groups.delay_granting(self.cluster_time.plus_ms(ms));
+    }
+
+    /// Begins a restored cluster's audit log with the old one's checkpoint, and returns that item.
+    /// It has no time, because each server restores on its own, and all must make the same bytes.
+    pub fn record_restore(&mut self, old: &Frontier) -> Vec<u8> {
+        self.audit_writer().record_restore(old)
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn guarded() -> World {
     let admin = role(AccessRole::Admin, "");
     world.change("anonymous", grant("ada", admin)).unwrap();
     world.change("ada", enable()).unwrap();
-    assert!(world.state.is_guarded());
+    assert!(world.state.access().is_guarded());
     world
 }
 
@@ -267,7 +267,7 @@ fn turning_it_off_leaves_the_key_space_as_it_was() {
     let mut world = guarded();
     assert!(world.state.auth().is_enabled());
     world.change("ada", AccessChange::Disable).unwrap();
-    assert!(!world.state.is_guarded() && !world.state.auth().is_enabled());
+    assert!(!world.state.access().is_guarded() && !world.state.auth().is_enabled());
     let delete = Command::DeleteGroup {
         group: group("jobs/1"),
         expected: None,
@@ -287,10 +287,17 @@ fn a_deleted_user_leaves_no_roles_to_the_next_one() {
     let viewer = role(AccessRole::Viewer, "");
     world.change("ada", grant("otto", viewer)).unwrap();
     let on = Some("jobs/1");
-    assert!(world.state.allow(&user("otto"), Action::View, on).is_ok());
     assert!(
         world
             .state
+            .roles()
+            .allow(&user("otto"), Action::View, on)
+            .is_ok()
+    );
+    assert!(
+        world
+            .state
+            .roles()
             .allow(&user("otto"), Action::Transfer, on)
             .is_err()
     );
@@ -308,7 +315,7 @@ fn roles_are_part_of_the_stored_state() {
     let bytes = postcard::to_allocvec(&world.state).unwrap();
     let read: State = postcard::from_bytes(&bytes).unwrap();
     assert_eq!(read.digest(), world.state.digest());
-    assert!(read.grants().eq(world.state.grants()));
+    assert!(read.roles().grants().eq(world.state.roles().grants()));
     // Older servers can read the state of a cluster that they are still part of.
     let old = State::new();
     let bytes = postcard::to_allocvec(&old).unwrap();

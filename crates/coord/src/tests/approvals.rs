@@ -275,7 +275,7 @@ fn a_wrong_change_is_refused_at_once() {
 }
 
 fn waiting(state: &State) -> usize {
-    state.waiting_changes(state.cluster_time()).count()
+    state.access().waiting_changes(state.cluster_time()).count()
 }
 
 #[test]
@@ -305,7 +305,7 @@ fn an_administrator_can_override_with_a_reason() {
     let made = world.decide("ada", change, reason("the disk is full"));
     assert_eq!(missing(&made), 0);
     assert!(world.state.group(&group("jobs/1")).is_none());
-    let [kept] = world.state.overrides() else {
+    let [kept] = world.state.access().overrides() else {
         panic!("one change was overridden");
     };
     assert_eq!(kept.what.as_stored(), "delete group \"jobs/1\"");
@@ -450,7 +450,7 @@ fn discarding_a_divergence_waits_and_merging_it_does_not() {
     world.by("otto", steer(DivergenceOrder::Merge)).unwrap();
     waits(&world.by("otto", steer(DivergenceOrder::Discard)));
     waits(&world.by("otto", steer(DivergenceOrder::Abandon)));
-    assert_eq!(world.stored().divergences().count(), 1);
+    assert_eq!(world.stored().divergences().iter().count(), 1);
 }
 
 #[test]
@@ -683,7 +683,7 @@ fn acting_for_anothers_agent_needs_the_approvals_of_operations() {
         .by("db", Command::OpenSession { ttl_ms, node })
         .unwrap();
     let offer = Command::OfferSteps {
-        session: world.state.sessions().last().unwrap().key,
+        session: world.state.sessions().iter().last().unwrap().key,
         node: node_spec("db").name,
         labels: [].into(),
         commands: ["run".to_owned()].into(),
@@ -749,7 +749,7 @@ fn a_revocation_lapses_if_another_lease_gets_its_id() {
         world.approve("amy", change),
         Err(Rejection::UnknownChange { change })
     );
-    assert_eq!(world.state.session_count(), 1);
+    assert_eq!(world.state.sessions().count(), 1);
 }
 
 #[test]

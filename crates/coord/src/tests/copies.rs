@@ -157,13 +157,15 @@ fn the_specs_of_a_set_are_bounded_together_and_shared() {
     assert!(is_refused(w.apply(create(600, large.clone())).unwrap_err()));
     done(&w.apply(create(600, plain())));
     let order = change(large);
-    assert!(is_refused(w.state.preview_shards(&order).unwrap_err()));
+    assert!(is_refused(
+        w.state.shard_reader().preview_shards(&order).unwrap_err()
+    ));
     assert!(is_refused(
         w.apply(Command::SteerShards { order }).unwrap_err()
     ));
     let order = change(requiring(&"x".repeat(1_000)));
     done(&w.apply(Command::SteerShards { order }));
-    assert_eq!(w.state.stored_specs_bytes() / 600, 64 + 1_008);
+    assert_eq!(w.state.groups().stored_specs_bytes() / 600, 64 + 1_008);
     let spec = |name| &w.group(name).spec;
     assert!(Arc::strong_count(spec("s/0599")) > 1 && spec("s/0000") == spec("s/0599"));
 }
@@ -180,8 +182,8 @@ fn a_host_has_few_labels_and_a_shard_names_only_the_start_of_one() {
             ..ShardSpec::default()
         },
     }));
-    let (name, shard) = w.state.shards().next().unwrap();
-    let why = w.state.shard_waits_for(name, shard).unwrap();
+    let (name, shard) = w.state.shard_reader().iter().next().unwrap();
+    let why = w.state.shard_reader().shard_waits_for(name, shard).unwrap();
     assert!(why.contains("xxx...") && why.len() < 300, "{why}");
     for (name, labels, fits) in [("a", 500, true), ("b", 1_000, false)] {
         let mut spec = node_spec(name);

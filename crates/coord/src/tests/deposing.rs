@@ -22,7 +22,7 @@ fn many<const N: usize>(spec: GroupSpec) -> (World, [SessionKey; N]) {
 
 fn reporters(w: &World) -> Vec<(SessionId, String)> {
     let group = w.group("g");
-    let reports = w.state.fault_reports(group);
+    let reports = w.state.group_reader().fault_reports(group);
     reports.map(|r| (r.session, r.reason.clone())).collect()
 }
 
@@ -50,7 +50,13 @@ fn the_report_that_completes_the_quorum_revokes_and_the_record_says_who_and_why(
     let (tenure, reports) = deposed.expect("the event of the record");
     assert_eq!(Some(tenure), w.group("g").tenure_key());
     assert_eq!(reports.len(), 2);
-    let why = w.state.explain(&group("g")).unwrap().tenure.unwrap();
+    let why = w
+        .state
+        .group_reader()
+        .explain(&group("g"))
+        .unwrap()
+        .tenure
+        .unwrap();
     assert_eq!(why.reports, reports);
 
     // Not at once: by its release, or after the wait.
@@ -78,7 +84,13 @@ fn by_default_more_than_half_of_the_live_contenders_must_report_and_at_least_two
     done(&w.report_faulty(b, "g", "it is in my way"));
     done(&w.report_faulty(b, "g", "it still is"));
     w.check("g", Phase::Active, Some(a));
-    let why = w.state.explain(&group("g")).unwrap().tenure.unwrap();
+    let why = w
+        .state
+        .group_reader()
+        .explain(&group("g"))
+        .unwrap()
+        .tenure
+        .unwrap();
     assert_eq!(why.reports_needed, Some(2), "a pair cannot depose");
 }
 

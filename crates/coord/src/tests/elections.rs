@@ -76,7 +76,7 @@ fn a_list_that_names_a_group_twice_creates_none() {
         let groups = names.map(|name| (group(name), plain())).into();
         let outcome = w.apply(Command::CreateGroups { groups });
         assert!(matches!(outcome, Err(Rejection::GroupExists { .. })));
-        assert_eq!(w.stored().group_count(), 0);
+        assert_eq!(w.stored().groups().count(), 0);
     }
 }
 
@@ -129,7 +129,7 @@ fn a_full_node_gets_no_more_and_room_is_used_at_once() {
     }
     assert_eq!(w.load("a"), 2);
     w.check("i", Phase::Vacant, None);
-    let why = w.state.explain(&group("i")).unwrap();
+    let why = w.state.group_reader().explain(&group("i")).unwrap();
     assert_eq!(
         why.others[0].excluded,
         Some(Exclusion::TenuresMax { limit: 2 })
@@ -174,7 +174,7 @@ fn preparations_are_limited_at_once_and_go_on_as_they_end() {
         );
         w.catch_up();
     }
-    assert!(w.state.groups().all(|g| g.phase == Phase::Active));
+    assert!(w.state.groups().iter().all(|g| g.phase == Phase::Active));
 }
 
 #[test]
@@ -376,7 +376,7 @@ fn why_names_the_first_rule_that_keeps_each_contender_out() {
         node: node("c"),
         admission: NodeAdmission::Cordoned,
     }));
-    let why = w.state.explain(&group("g")).unwrap();
+    let why = w.state.group_reader().explain(&group("g")).unwrap();
     assert_eq!(why.tenure.unwrap().won_by, Some(Criterion::Only));
     assert_eq!(
         why.others[0].excluded,
@@ -395,7 +395,7 @@ fn why_names_the_first_rule_that_keeps_each_contender_out() {
         let holder = w.state.session(holder).unwrap().key;
         w.release(holder, "g", None);
     }
-    let why = w.state.explain(&group("g")).unwrap();
+    let why = w.state.group_reader().explain(&group("g")).unwrap();
     assert_eq!(why.history.len(), HISTORY_MAX);
     assert!(
         why.history
@@ -412,14 +412,15 @@ fn groups_are_listed_by_name_and_prefix() {
     }
     let names = |prefix: &str| {
         w.state
-            .groups_with_prefix(prefix)
+            .groups()
+            .with_prefix(prefix)
             .map(|g| g.key.name.to_string())
             .collect::<Vec<_>>()
     };
     assert_eq!(names("b/"), ["b/1", "b/2"]);
     assert_eq!(names(""), ["a/1", "b/1", "b/2", "c"]);
     assert!(names("z").is_empty() && names("\n").is_empty());
-    assert_eq!(w.state.groups().count(), 4);
+    assert_eq!(w.state.groups().iter().count(), 4);
 }
 
 #[test]

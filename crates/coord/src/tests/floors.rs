@@ -105,7 +105,7 @@ fn lone_survivor_waits_for_a_majority() {
         silent,
         wiped: Vec::new(),
     };
-    assert_eq!(w.state.poll_block(w.group("g")), Some(block));
+    assert_eq!(w.state.group_reader().poll_block(w.group("g")), Some(block));
     w.state = w.stored();
     let b = join(&mut w, "b");
     answer(&mut w, b, 100);
@@ -201,7 +201,7 @@ fn only_an_operator_who_saw_this_outage_accepts_its_loss() {
         accept_loss(&mut w, now).unwrap_err();
         answer(&mut w, session, position);
     }
-    let [blocked] = &w.state.blocked_groups(&group("g")).unwrap()[..] else {
+    let [blocked] = &w.state.group_reader().blocked_groups(&group("g")).unwrap()[..] else {
         panic!("one group is blocked")
     };
     assert_eq!(blocked.block, PollBlock::Behind { released: 101 });
@@ -234,7 +234,10 @@ fn loss_is_not_accepted_for_a_group_that_the_preview_did_not_list() {
     let (mut w, all) = led(Some(2));
     w.expire(&all);
     let seen = w.revision();
-    assert_eq!(w.state.blocked_groups(&group("g")).unwrap(), []);
+    assert_eq!(
+        w.state.group_reader().blocked_groups(&group("g")).unwrap(),
+        []
+    );
     let b = join(&mut w, "b");
     answer(&mut w, b, 1);
     accept_loss(&mut w, seen).unwrap_err();
@@ -355,7 +358,7 @@ fn answer_with_a_token_does_not_beat_a_higher_offset_without_one() {
     answer(&mut w, b, 100);
     answer_in_full(&mut w, c, 3, 50);
     let block = PollBlock::TokenMissing(node("b"));
-    assert_eq!(w.state.poll_block(w.group("g")), Some(block));
+    assert_eq!(w.state.group_reader().poll_block(w.group("g")), Some(block));
 }
 
 #[test]

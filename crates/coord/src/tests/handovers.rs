@@ -139,7 +139,15 @@ fn an_overdue_handover_is_called_off_and_a_late_release_still_applies() {
     w.release(a, "g", Some(3));
     assert_eq!(w.group("g").phase, Phase::Active);
     assert_ne!(w.group("g").holder(), Some(a.id));
-    assert!(w.state.standing(successor).unwrap().parts.len() <= 1);
+    assert!(
+        w.state
+            .group_reader()
+            .standing(successor)
+            .unwrap()
+            .parts
+            .len()
+            <= 1
+    );
 }
 
 #[test]
@@ -354,7 +362,7 @@ fn a_drain_limited_by_the_receivers_preparations_goes_on_as_they_end() {
         admission: NodeAdmission::Draining,
     }));
     for _ in 0..100 {
-        let Some(g) = w.state.groups().find(|g| g.phase == Phase::Draining) else {
+        let Some(g) = w.state.groups().iter().find(|g| g.phase == Phase::Draining) else {
             break;
         };
         let name = g.key.name.to_string();
@@ -378,7 +386,7 @@ fn a_standing_says_all_that_a_reconnected_session_must_know() {
     done(&w.apply(transfer(Some("b"), TransferMode::Handover)));
     w.now = w.now.plus_ms(1_000);
     w.apply(Command::Advance).unwrap();
-    let standing = w.state.standing(a.id).unwrap();
+    let standing = w.state.group_reader().standing(a.id).unwrap();
     assert_eq!(
         standing.directive_seq,
         w.state.session(a.id).unwrap().directive_seq
@@ -391,7 +399,7 @@ fn a_standing_says_all_that_a_reconnected_session_must_know() {
     );
     assert_eq!(part.successor, Some(node("b")));
     assert_eq!(
-        w.state.standing(b.id).unwrap().parts[0].part,
+        w.state.group_reader().standing(b.id).unwrap().parts[0].part,
         Part::Successor
     );
 }

@@ -1,7 +1,7 @@
 //! The key space within the state: leases and their keys, groups as keys, alarms, compaction.
 
 use super::world::{World, done, group, plain};
-use crate::kv::commands::SWEPT_MAX;
+use crate::kv::compact::SWEPT_MAX;
 use crate::kv::{
     Compare, CompareResult, CompareTarget, DeleteRange, KeyRange, KvChange, KvError, KvOp,
     KvOpReply, Put, Range, Txn,
@@ -346,14 +346,14 @@ fn transactions_nested_without_end_are_refused_by_the_decoder() {
 fn the_estimate_of_an_election_covers_the_largest_configuration_of_a_standby() {
     let mut w = World::new();
     w.create("g", plain());
-    assert_eq!(w.state.group_keys_bytes_max(), 0);
+    assert_eq!(w.state.groups().group_keys_bytes_max(), 0);
     let (holder, session) = (w.open("holder"), w.open("standby"));
     w.contend_at(holder, "g", 1);
     let mut spec = ContenderSpec::default();
     spec.configuration.endpoints.push("x\"\n".repeat(3_000));
     let groups = vec![(group("g"), spec)];
     done(&w.apply(Command::Contend { session, groups }));
-    let estimate = w.state.group_keys_bytes_max();
+    let estimate = w.state.groups().group_keys_bytes_max();
     w.expire(&[holder]);
     let written = w.state.kv().get(b"/quorate/groups/g").unwrap().value_len() as u64;
     assert!(written > 27_000 && estimate.abs_diff(written) < 100);

@@ -119,7 +119,7 @@ impl Store {
     fn orders(&self) -> Vec<(SessionKey, StepOrder)> {
         let agents = self.agents.iter();
         let orders = agents.flat_map(|agent| {
-            let orders = self.world.state.orders_for(agent.id);
+            let orders = self.world.state.operations().orders_for(agent.id);
             orders.into_iter().map(|order| (*agent, order))
         });
         orders.collect()
@@ -146,14 +146,17 @@ impl Store {
     }
 
     fn phases(&self, number: OperationNumber) -> Vec<StepPhase> {
-        let mut operations = self.world.state.operations();
+        let mut operations = self.world.state.operations().iter();
         let (_, operation) = operations.find(|(found, _)| *found == number).unwrap();
         operation.steps.iter().map(|step| step.phase).collect()
     }
 
     fn waits(&self, number: OperationNumber, at: usize) -> String {
         let now = (self.world.now, quorate_types::WallTime(self.world.now.0));
-        self.world.state.steps_wait_for(number, now)[at]
+        self.world
+            .state
+            .operation_reader()
+            .steps_wait_for(number, now)[at]
             .clone()
             .unwrap()
     }
@@ -163,7 +166,12 @@ impl Store {
         reason = "tests read what operators are told"
     )]
     fn paused(&self, number: OperationNumber) -> Option<String> {
-        let found = self.world.state.operations().find(|(it, _)| *it == number);
+        let found = self
+            .world
+            .state
+            .operations()
+            .iter()
+            .find(|(it, _)| *it == number);
         found
             .unwrap()
             .1
@@ -194,13 +202,13 @@ impl Store {
     }
 
     fn is_over(&self, number: OperationNumber) -> bool {
-        let mut operations = self.world.state.operations();
+        let mut operations = self.world.state.operations().iter();
         operations.any(|(found, operation)| found == number && operation.is_over)
     }
 
     /// Has each node release what it is asked to hand over.
     fn hand_over(&mut self) {
-        let groups = self.world.state.groups();
+        let groups = self.world.state.groups().iter();
         let names: Vec<_> = groups.map(|group| group.key.name.to_string()).collect();
         for name in &names {
             let found = self.world.group(name);
@@ -655,7 +663,7 @@ fn whatever_happens_an_operation_ends_and_respects_its_limits() {
                     }
                 }
             }
-            let (_, operation) = store.world.state.operations().next().unwrap();
+            let (_, operation) = store.world.state.operations().iter().next().unwrap();
             let busy = operation.steps.iter().filter(|step| step.is_under_way());
             let busy: Vec<_> = busy.map(|step| step.node.clone()).collect();
             let nodes: BTreeSet<_> = busy.iter().collect();
@@ -666,12 +674,12 @@ fn whatever_happens_an_operation_ends_and_respects_its_limits() {
         }
         let phases = store.phases(number);
         let all = |wanted: &[StepPhase]| phases.iter().all(|phase| wanted.contains(phase));
-        let (_, operation) = store.world.state.operations().next().unwrap();
+        let (_, operation) = store.world.state.operations().iter().next().unwrap();
         assert!(match operation.undoes {
             true => all(&[StepPhase::Undone, StepPhase::Skipped]),
             false => all(&[StepPhase::Done]),
         });
-        let mut nodes = store.world.state.nodes();
+        let mut nodes = store.world.state.sessions().nodes();
         assert!(
             nodes.all(|node| node.admission == NodeAdmission::Open),
             "seed {seed}"

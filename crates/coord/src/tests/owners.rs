@@ -4,6 +4,7 @@ use quorate_types::{AccessRole, FeatureLevel};
 
 use super::access::{enable, grant, guarded, is_denied, revoke, role};
 use super::world::*;
+use crate::nodes::facts::Condition;
 use crate::{Command, NameCommand, Outcome, Rejection};
 
 fn two_teams() -> World {
@@ -30,7 +31,7 @@ fn try_name(w: &mut World, user: &str) -> Outcome {
             node,
         },
     )?;
-    let session = w.state.sessions().last().unwrap().key;
+    let session = w.state.sessions().iter().last().unwrap().key;
     w.by(user, Command::CloseSession { session }).unwrap();
     Ok(opened)
 }
@@ -156,13 +157,14 @@ fn an_agent_that_has_left_the_team_cannot_keep_its_node_from_leading() {
         labels: [].into(),
         commands: [].into(),
         health: quorate_types::NodeHealth::Failing("sick".into()),
-        service_start: w.state.service_start(&node).unwrap(),
+        service_start: w.state.sessions().service_start(&node).unwrap(),
         seq: 1,
     };
     w.by("other", Command::Operations(offer)).unwrap();
-    assert!(!w.state.can_stand_in(&node));
+    let condition = |w: &World| w.state.nodes().facts(&node).condition;
+    assert_eq!(condition(&w), Condition::Failing);
     w.change("ada", revoke("other", orders())).unwrap();
-    assert!(w.state.can_stand_in(&node));
+    assert_eq!(condition(&w), Condition::Well);
 }
 
 #[test]

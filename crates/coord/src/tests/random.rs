@@ -28,7 +28,7 @@ impl Lcg {
         node(&format!("n{}", self.below(6)))
     }
     fn session(&mut self, state: &State) -> SessionKey {
-        let count = state.session_count() as u64;
+        let count = state.sessions().count() as u64;
         if count == 0 || self.chance(3) {
             return SessionKey {
                 id: SessionId(self.below(50)),
@@ -37,6 +37,7 @@ impl Lcg {
         }
         state
             .sessions()
+            .iter()
             .nth(self.below(count) as usize)
             .unwrap()
             .key
@@ -421,15 +422,16 @@ fn apply_to_twin(w: &mut World, twin: &mut State, request: RequestKey, command: 
 /// At rest, no group waits although it could change (guarantee 9): whatever made a contender
 /// eligible must have led to another look at the group.
 fn nothing_is_missed(state: &State) {
-    for group in state.groups() {
+    for group in state.groups().iter() {
+        let contest = state.group_reader().contest(group);
         let taker = match (group.phase, &group.pending) {
-            (Phase::Vacant, _) => state.choose(group, group.spec.readiness, None),
+            (Phase::Vacant, _) => contest.bids_to_lead().pop(),
             (Phase::Active, Some(pending)) if pending.not_before <= state.cluster_time() => {
-                state.choose(group, group.is_prepared_for(), group.holder())
+                contest.followers().pop()
             }
-            (Phase::Active, None) if group.calm_until <= state.cluster_time() => state
-                .outranking(group)
-                .map(|bid| (bid, Criterion::Priority)),
+            (Phase::Active, None) if group.calm_until <= state.cluster_time() => {
+                state.group_reader().outranking(group)
+            }
             _ => None,
         };
         assert!(taker.is_none(), "{taker:?} could have {group:#?}");
@@ -450,7 +452,7 @@ fn run(seed: u64, steps: usize) -> (u64, [usize; 7]) {
         let command = rng.command(&w.state, w.term);
         let request = rng.request(&w.state, &command);
         apply_to_twin(&mut w, &mut twin, request, command);
-        for group in w.state.groups() {
+        for group in w.state.groups().iter() {
             phases[group.phase as usize] += 1;
         }
         let is_deposed = |event: &&Event| matches!(event, Event::HolderDeposed { .. });
@@ -461,7 +463,7 @@ fn run(seed: u64, steps: usize) -> (u64, [usize; 7]) {
             twin = w.stored();
             assert_eq!(w.state.digest(), twin.digest());
             for name in 0..12 {
-                let why = w.state.explain(&group(&format!("g{name}")));
+                let why = w.state.group_reader().explain(&group(&format!("g{name}")));
                 assert_eq!(
                     why.is_some(),
                     w.state.group(&group(&format!("g{name}"))).is_some()

@@ -42,7 +42,7 @@ fn an_order_is_recorded_once_however_often_it_is_sent() {
     };
     assert_eq!(item.by.as_str(), "tester");
     let created = Change::Ordered {
-        what: world.state.text(quorate_text::Message::CreateGroup {
+        what: world.state.now().text(quorate_text::Message::CreateGroup {
             group: group("orders/1"),
         }),
         on: vec![Subject::Group(group("orders/1"))],
@@ -92,20 +92,20 @@ fn what_is_off_records_nothing_and_a_restored_cluster_begins_anew() {
         groups: vec![(group(name), plain())],
     };
     world.request_as(7, create("a")).unwrap();
-    let size = world.state.record_tree().size();
+    let size = world.state.record().tree().size();
     assert_eq!(size, 2);
     let restore = Restore {
         ttl_ms_longest: 0,
         drift: Default::default(),
     };
     let restored = world.state.clone().restored(&restore);
-    assert!(restored.is_recorded());
-    assert_eq!(restored.record_tree().size(), 0);
+    assert!(restored.record().is_recorded());
+    assert_eq!(restored.record().tree().size(), 0);
     let change = AccessChange::Record { is_on: false };
     world.request_as(2, Command::Access { change }).unwrap();
     assert_eq!(items(&world).len(), 1, "the last item says so");
     world.request_as(8, create("b")).unwrap();
-    assert_eq!(world.state.record_tree().size(), size + 1);
+    assert_eq!(world.state.record().tree().size(), size + 1);
 }
 
 #[test]

@@ -53,16 +53,21 @@ fn numbers_go_on_far_above_what_a_lost_history_used() {
     // A watch at a revision of the lost history learns that it was compacted.
     assert!(kv.compacted() >= before.kv().revision() + (1 << 40));
     let group = w.group("g");
-    assert_ne!(group.key, before.groups().next().unwrap().key);
+    assert_ne!(group.key, before.groups().iter().next().unwrap().key);
 }
 
 #[test]
 fn leases_live_on_with_their_keys_and_sessions_of_nodes_end_with_theirs() {
     let (w, before) = restored(0);
-    let sessions: Vec<_> = w.state.sessions().map(|s| (s.key.id.0, s.ttl_ms)).collect();
+    let sessions: Vec<_> = w
+        .state
+        .sessions()
+        .iter()
+        .map(|s| (s.key.id.0, s.ttl_ms))
+        .collect();
     assert_eq!(sessions, [(77, 5_000)]);
-    assert_eq!(before.session_count(), 2);
-    assert_eq!(w.state.nodes().count(), 0);
+    assert_eq!(before.sessions().count(), 2);
+    assert_eq!(w.state.sessions().nodes().count(), 0);
     let kv = w.state.kv();
     for (key, is_there) in [("of lease", true), ("of node", false), ("plain", true)] {
         assert_eq!(kv.get(key.as_bytes()).is_some(), is_there, "{key}");
@@ -80,7 +85,7 @@ fn nothing_is_granted_before_the_longest_ttl_has_passed_stretched() {
         // The compacted history is freed first.
         w.catch_up();
         let until = before.cluster_time().plus_ms(wait);
-        assert_eq!(w.state.granting_from(), until);
+        assert_eq!(w.state.groups().granting_from(), until);
         let next = w.open("b");
         w.contend(next, "g");
         w.check("g", Phase::Vacant, None);
@@ -132,7 +137,7 @@ fn group_that_was_being_deleted_is_gone_and_its_key_with_it() {
     assert!(w.group("g").deleting);
     w.state = w.state.restored(&restore(0));
     w.state.check_invariants();
-    assert_eq!(w.state.group_count(), 0);
+    assert_eq!(w.state.groups().count(), 0);
     let key = format!("{GROUP_KEYS_PREFIX}g");
     assert_eq!(w.state.kv().get(key.as_bytes()), None);
 }

@@ -201,6 +201,7 @@ fn a_session_request_has_its_effect_once_and_in_order() {
     assert_eq!(w.revision(), revision);
     assert_eq!(
         w.state
+            .sessions()
             .dedup_lookup(&RequestKey::Session { session, seq: 1 }),
         Some(&first)
     );
@@ -276,7 +277,11 @@ fn only_a_crowded_window_may_have_forgotten_requests_early() {
     let mut w = World::new();
     w.checked = false;
     let forgotten = |w: &World| {
-        [9_999, 19_999, 20_000, DEDUP_WINDOW_MS].map(|it| w.state.may_have_forgotten_request(it))
+        [9_999, 19_999, 20_000, DEDUP_WINDOW_MS].map(|it| {
+            w.state
+                .sessions()
+                .may_have_forgotten_request(w.state.now(), it)
+        })
     };
     done(&w.request_as(0, Command::Advance));
     assert_eq!(forgotten(&w), [false, false, false, true]);

@@ -85,12 +85,13 @@ impl Fleet {
             let ShardAssignments { hosted, count, .. } = self
                 .world
                 .state
+                .shard_reader()
                 .shards_for(session, Revision::ZERO)
                 .unwrap();
             assert_eq!(hosted.len(), count as usize);
             let name = self.world.state.session(session.id).unwrap().node.clone();
             let may = |shard: &GroupName| {
-                let mut shards = self.world.state.shards();
+                let mut shards = self.world.state.shard_reader().iter();
                 let (_, shard) = shards.find(|(found, _)| *found == shard).unwrap();
                 let mut replicas = shard.replicas.iter();
                 let own = replicas.find(|it| Some(&it.node) == name.as_ref()).unwrap();
@@ -134,14 +135,20 @@ impl Fleet {
 
     /// All slots belong to one shard, and no two replicas of a shard are in one zone.
     fn check(&self) {
-        let mut slots: Vec<Slots> = self.world.state.shards().map(|(_, it)| it.slots).collect();
+        let mut slots: Vec<Slots> = self
+            .world
+            .state
+            .shard_reader()
+            .iter()
+            .map(|(_, it)| it.slots)
+            .collect();
         slots.sort_by_key(|slots| slots.from);
         let last = slots.iter().fold(0, |next, slots| {
             assert_eq!(slots.from, next);
             slots.to
         });
         assert_eq!(last, SLOTS);
-        for (name, shard) in self.world.state.shards() {
+        for (name, shard) in self.world.state.shard_reader().iter() {
             let zones: BTreeSet<_> = shard.wanted().map(|node| &node.as_str()[..1]).collect();
             assert_eq!(zones.len(), shard.wanted().count(), "{name}: {shard:?}");
         }
@@ -150,7 +157,7 @@ impl Fleet {
     /// How many shards each node hosts, once all are led and settled.
     fn hosted(&self) -> BTreeMap<String, usize> {
         let mut hosted = BTreeMap::new();
-        for (name, shard) in self.world.state.shards() {
+        for (name, shard) in self.world.state.shard_reader().iter() {
             assert!(!shard.is_moving(), "{name}: {shard:?}");
             assert_eq!(self.world.group(name.as_str()).phase, Phase::Active);
             for replica in &shard.replicas {
@@ -169,7 +176,7 @@ fn counts<const N: usize>(counts: [(&str, usize); N]) -> BTreeMap<String, usize>
 fn shards_are_spread_and_only_their_hosts_may_lead_them() {
     let mut fleet = Fleet::new(&["a1", "b1", "c1"], 12);
     assert_eq!(fleet.hosted(), counts([("a1", 8), ("b1", 8), ("c1", 8)]));
-    let shard = fleet.world.state.shards().next().unwrap();
+    let shard = fleet.world.state.shard_reader().iter().next().unwrap();
     let (name, hosts) = (shard.0.clone(), shard.1.replicas.clone());
     let other = ["a1", "b1", "c1"].into_iter();
     let mut other = other.filter(|name| hosts.iter().all(|it| it.node.as_str() != *name));
@@ -187,7 +194,7 @@ fn shards_are_spread_and_only_their_hosts_may_lead_them() {
     let deleted = fleet.world.apply(deleted);
     assert!(matches!(deleted, Err(Rejection::CannotChangeShard { .. })));
     let stored: State = fleet.world.stored();
-    assert_eq!(stored.shards().count(), 12);
+    assert_eq!(stored.shard_reader().iter().count(), 12);
 }
 
 #[test]
@@ -196,12 +203,17 @@ fn node_that_joins_gets_its_share_and_no_shard_has_too_few_replicas_meanwhile() 
     fleet.join("a2");
     for _ in 0..40 {
         fleet.react();
-        let loading = fleet.world.state.shards().filter(|(_, shard)| {
-            let mut replicas = shard.replicas.iter();
-            replicas.any(|it| matches!(it.phase, crate::ReplicaPhase::Loading { .. }))
-        });
+        let loading = fleet
+            .world
+            .state
+            .shard_reader()
+            .iter()
+            .filter(|(_, shard)| {
+                let mut replicas = shard.replicas.iter();
+                replicas.any(|it| matches!(it.phase, crate::ReplicaPhase::Loading { .. }))
+            });
         assert!(loading.count() <= 2, "more than `loads_max`");
-        for (name, _) in fleet.world.state.shards() {
+        for (name, _) in fleet.world.state.shard_reader().iter() {
             assert!(fleet.ready(name) >= 2, "{name}");
         }
         fleet.world.advance(250);
@@ -222,7 +234,7 @@ fn replicas_of_a_node_that_stays_away_go_to_another() {
     fleet.lose("a1");
     fleet.settle();
     assert_eq!(fleet.hosted(), counts([("a2", 8), ("b1", 8)]));
-    assert_eq!(fleet.world.state.shard_hosts().count(), 2);
+    assert_eq!(fleet.world.state.shards().hosts().count(), 2);
     fleet.lose("b1");
     fleet.settle();
     assert_eq!(
@@ -236,7 +248,12 @@ fn replicas_of_a_node_that_stays_away_go_to_another() {
 fn drained_node_gives_up_its_shards_and_can_be_filled_again() {
     let mut fleet = Fleet::new(&["a1", "a2", "b1"], 8);
     let drain = ShardOrder::Drain { node: node("a1") };
-    let preview = fleet.world.state.preview_shards(&drain).unwrap();
+    let preview = fleet
+        .world
+        .state
+        .shard_reader()
+        .preview_shards(&drain)
+        .unwrap();
     assert_eq!((preview.moves.len(), preview.effect), (4, None));
     done(&fleet.steer(drain));
     fleet.settle();
@@ -253,7 +270,12 @@ fn drained_node_gives_up_its_shards_and_can_be_filled_again() {
 fn replicas_that_no_other_node_can_host_say_so() {
     let mut fleet = Fleet::new(&["a1", "b1"], 3);
     let drain = ShardOrder::Drain { node: node("a1") };
-    let preview = fleet.world.state.preview_shards(&drain).unwrap();
+    let preview = fleet
+        .world
+        .state
+        .shard_reader()
+        .preview_shards(&drain)
+        .unwrap();
     let effect = "3 replicas stay on a1: no other node can host them";
     assert_eq!(
         (preview.moves.len(), preview.effect.as_deref()),
@@ -263,8 +285,8 @@ fn replicas_that_no_other_node_can_host_say_so() {
     fleet.settle();
     let waits_for = |fleet: &Fleet| {
         let state = &fleet.world.state;
-        let (name, shard) = state.shards().next().unwrap();
-        state.shard_waits_for(name, shard)
+        let (name, shard) = state.shard_reader().iter().next().unwrap();
+        state.shard_reader().shard_waits_for(name, shard)
     };
     let why = "no other node can host it instead of \"a1\"";
     assert_eq!(waits_for(&fleet).as_deref(), Some(why));
@@ -308,6 +330,7 @@ fn nodes_host_a_set_that_is_created_again() {
         fleet
             .world
             .state
+            .shard_reader()
             .shards_for(session, Revision::ZERO)
             .unwrap()
             .hosted[0]
@@ -316,7 +339,11 @@ fn nodes_host_a_set_that_is_created_again() {
     let before = created(&fleet);
     done(&fleet.steer(ShardOrder::Delete { set: group("s") }));
     fleet.world.answer_all();
-    assert_eq!(fleet.world.state.shard_hosts().count(), 2, "one was away");
+    assert_eq!(
+        fleet.world.state.shards().hosts().count(),
+        2,
+        "one was away"
+    );
     done(&fleet.world.apply(Command::CreateShards {
         set: group("s"),
         count: 3,
@@ -366,10 +393,11 @@ fn operation_leaves_each_shard_most_of_its_replicas() {
         let started = fleet.world.apply(Command::StartOperation { plan });
         started.unwrap();
         let state = &fleet.world.state;
-        let (number, operation) = state.operations().next().unwrap();
+        let (number, operation) = state.operations().iter().next().unwrap();
         let busy = operation.steps.iter().filter(|step| step.is_under_way());
         assert_eq!(busy.count(), at_once);
         let waits = state
+            .operation_reader()
             .steps_wait_for(number, Default::default())
             .into_iter()
             .flatten();
@@ -387,7 +415,7 @@ fn shard_is_split_on_its_nodes_and_merged_again_by_who_leads_both() {
     fleet.settle();
     fleet.hosted();
     let slots = |fleet: &Fleet, name: &GroupName| {
-        let mut shards = fleet.world.state.shards();
+        let mut shards = fleet.world.state.shard_reader().iter();
         shards.find(|(found, _)| *found == name).unwrap().1.slots
     };
     let quarter = SLOTS / 4;
@@ -419,10 +447,10 @@ fn shard_is_split_on_its_nodes_and_merged_again_by_who_leads_both() {
             to: 2 * quarter
         }
     );
-    assert_eq!(fleet.world.state.group_count(), 2);
+    assert_eq!(fleet.world.state.groups().count(), 2);
     done(&fleet.steer(ShardOrder::Delete { set: group("s") }));
     fleet.world.answer_all();
-    assert_eq!(fleet.world.state.group_count(), 0);
+    assert_eq!(fleet.world.state.groups().count(), 0);
 }
 
 #[test]
@@ -438,7 +466,7 @@ fn new_half_of_a_split_shard_stays_until_its_nodes_have_split_it_off() {
     fleet.join("b2");
     fleet.world.advance(1_500);
     let hosts = |fleet: &Fleet| -> Vec<String> {
-        let mut shards = fleet.world.state.shards();
+        let mut shards = fleet.world.state.shard_reader().iter();
         let (_, upper) = shards.find(|(name, _)| name.as_str() == "s/0002").unwrap();
         upper.wanted().map(ToString::to_string).collect()
     };
@@ -496,7 +524,11 @@ fn nodes_of_a_restored_cluster_keep_copies_that_it_does_not_know() {
     fleet.join("a1");
     let others = |fleet: &Fleet| {
         let session = fleet.sessions["a1"];
-        let assigned = fleet.world.state.shards_for(session, Revision::ZERO);
+        let assigned = fleet
+            .world
+            .state
+            .shard_reader()
+            .shards_for(session, Revision::ZERO);
         assigned.unwrap().others.len()
     };
     assert_eq!(others(&fleet), 0);
@@ -555,7 +587,8 @@ fn whatever_happens_shards_settle_in_the_end() {
             let shards: Vec<_> = fleet
                 .world
                 .state
-                .shards()
+                .shard_reader()
+                .iter()
                 .map(|(name, _)| name.clone())
                 .collect();
             let shard = shards[random.below(shards.len() as u64) as usize].clone();
@@ -595,7 +628,7 @@ fn whatever_happens_shards_settle_in_the_end() {
             done(&fleet.steer(ShardOrder::Fill { node: node(name) }));
         }
         fleet.settle();
-        for (name, shard) in fleet.world.state.shards() {
+        for (name, shard) in fleet.world.state.shard_reader().iter() {
             let is_settled = !shard.is_moving() || shard.merges_into.is_some();
             assert!(
                 is_settled && shard.replicas.len() == 2,
@@ -622,9 +655,12 @@ fn session_without_a_live_node_is_refused_instead_of_told_to_delete() {
         let unknown = Rejection::UnknownSession {
             session: session.id,
         };
-        assert_eq!(state.shards_for(session, Revision::ZERO), Err(unknown));
+        assert_eq!(
+            state.shard_reader().shards_for(session, Revision::ZERO),
+            Err(unknown)
+        );
     }
-    let refused = state.shards_for(nodeless, Revision::ZERO);
+    let refused = state.shard_reader().shards_for(nodeless, Revision::ZERO);
     assert!(matches!(refused, Err(Rejection::NotANode { .. })));
 }
 

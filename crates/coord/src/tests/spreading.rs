@@ -46,6 +46,7 @@ fn let_hand_over(w: &mut World) -> usize {
         let draining: Vec<_> = w
             .state
             .groups()
+            .iter()
             .filter(|g| g.phase == Phase::Draining)
             .map(|g| (g.holder().unwrap(), g.tenure_key().unwrap()))
             .collect();
@@ -199,7 +200,7 @@ fn a_declined_spread_is_not_asked_again_at_once() {
     w.advance(29_999);
     w.check("g", Phase::Active, Some(a));
     w.advance(1);
-    assert!(w.state.groups().any(|g| g.phase == Phase::Draining));
+    assert!(w.state.groups().iter().any(|g| g.phase == Phase::Draining));
 }
 
 #[test]
@@ -291,7 +292,8 @@ fn rebalancing_on_demand_moves_no_more_than_asked_and_only_the_prefix() {
     ));
     assert!(
         w.state
-            .groups_with_prefix("odd/")
+            .groups()
+            .with_prefix("odd/")
             .all(|g| g.phase == Phase::Active)
     );
     let_hand_over(&mut w);
@@ -327,7 +329,7 @@ fn groups_that_went_through_the_same_share_a_body_even_after_a_restart() {
     }
     w.expire(&sessions[..1]);
     let bodies = |state: &State| {
-        let groups = state.groups();
+        let groups = state.groups().iter();
         let bodies: BTreeSet<_> = groups.map(|group| Arc::as_ptr(&group.body)).collect();
         bodies.len()
     };
@@ -376,7 +378,10 @@ fn degraded_cluster_spreads_nothing_and_catches_up_afterwards() {
         contend_all(&mut w, session, &names);
     }
     w.advance(60_000);
-    assert_eq!((w.state.spreading(), w.state.next_deadline()), (0, None));
+    assert_eq!(
+        (w.state.groups().spreading(), w.state.next_deadline()),
+        (0, None)
+    );
     w.pin(None);
     assert_eq!(let_hand_over(&mut w), 5);
 }

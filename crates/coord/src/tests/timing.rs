@@ -49,7 +49,7 @@ fn timing_of_reelecting_100_000_groups() {
     }
     println!("contended, elected: {:?}", spent() - begun);
     for (at, session) in nodes.iter().take(2).enumerate() {
-        let held = w.state.groups_held(session.id).count();
+        let held = w.state.groups().held_by(session.id).count();
         let version = w.state.clone();
         w.index = w.index.next();
         let command = Command::ExpireSessions {

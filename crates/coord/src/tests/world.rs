@@ -89,7 +89,10 @@ impl World {
 
     /// Continues with a state that did not come from entries applied here.
     pub(super) fn adopt(&mut self, state: State) {
-        let phases = state.groups().map(|group| (group.key.clone(), group.phase));
+        let phases = state
+            .groups()
+            .iter()
+            .map(|group| (group.key.clone(), group.phase));
         self.phases = phases.collect();
         self.parts.clear();
         self.state = state;
@@ -127,6 +130,7 @@ impl World {
     pub(super) fn plan(&self) -> crate::Plan {
         let heard = self
             .state
+            .nodes()
             .sessions_in_doubt()
             .filter(|it| !self.silent.contains(it));
         self.state.plan(&crate::PlanInput {
@@ -269,8 +273,8 @@ impl World {
     /// A session that follows its directives knows exactly its standing.
     fn check_standings(&self) {
         let mut parts = BTreeMap::new();
-        for session in self.state.sessions() {
-            let standing = self.state.standing(session.key.id).unwrap();
+        for session in self.state.sessions().iter() {
+            let standing = self.state.group_reader().standing(session.key.id).unwrap();
             assert_eq!(standing.directive_seq, session.directive_seq);
             for held in standing.parts {
                 let part = if held.part == Part::Answered {

@@ -14,7 +14,7 @@ fn cluster() -> Cluster {
         cluster.introduce(member, Some(FEATURE_LEVEL_MAX));
     }
     cluster.run(ms(6_000));
-    assert_eq!(cluster.state().member_keys().len(), 3);
+    assert_eq!(cluster.state().members().keys().len(), 3);
     cluster
 }
 
@@ -27,10 +27,10 @@ fn the_first_entry_of_a_term_carries_the_votes_that_elected_its_leader() {
     let leader = cluster.leader();
     assert_ne!(leader, old);
     let state = cluster.replicas[&leader].state();
-    let election = state.election().expect("it is recorded");
+    let election = state.members().election().expect("it is recorded");
     assert_eq!(election.leader, leader);
     assert_eq!(election.term, cluster.replicas[&leader].term());
-    let voters = election.verified(state.member_keys()).count();
+    let voters = election.verified(state.members().keys()).count();
     assert_eq!(voters, 2, "{election:?}");
 }
 

@@ -65,7 +65,7 @@ fn sessions_are_kept_alive_and_the_leader_leads_on_while_a_large_entry_is_applie
         ));
     }
     let state = cluster.replicas[&follower].state();
-    assert_eq!(state.group_count(), 103, "the others are told at once");
+    assert_eq!(state.groups().count(), 103, "the others are told at once");
     assert_eq!(state.group(&group).unwrap().phase, Phase::Active);
 }
 
@@ -101,7 +101,7 @@ fn followers_apply_a_large_entry_ahead_and_show_it_once_the_leader_has_applied_i
     cluster.slow_down(follower);
     cluster.create(leader, "many/", 101);
     cluster.run(ms(100));
-    let groups = |cluster: &Cluster| cluster.replicas[&follower].state().group_count();
+    let groups = |cluster: &Cluster| cluster.replicas[&follower].state().groups().count();
     assert_eq!(cluster.slow[&follower].len(), 1, "it does not wait");
     cluster.finish(follower);
     cluster.run(ms(100));

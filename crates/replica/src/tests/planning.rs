@@ -51,7 +51,8 @@ impl Cluster {
     fn replicas_on(&self, node: &str, set: &str) -> usize {
         let shards = self
             .state()
-            .shards()
+            .shard_reader()
+            .iter()
             .filter(|(_, it)| it.set.as_str() == set);
         shards
             .flat_map(|(_, it)| it.wanted())

@@ -39,7 +39,7 @@ fn joined(groups: usize, spec: &GroupSpec) -> Cluster {
 /// Each node answers all its handover requests after `takes`. Returns how many there were.
 fn hand_over(cluster: &mut Cluster, report: Report, takes: impl Fn(usize) -> Duration) -> usize {
     let mut asked: BTreeMap<SessionKey, Vec<_>> = BTreeMap::new();
-    for group in cluster.state().groups() {
+    for group in cluster.state().groups().iter() {
         if group.phase == Phase::Draining {
             let holder = cluster.state().session(group.holder().unwrap()).unwrap();
             let tenure = group.tenure_key().unwrap();
@@ -49,7 +49,7 @@ fn hand_over(cluster: &mut Cluster, report: Report, takes: impl Fn(usize) -> Dur
     let count = asked.values().map(Vec::len).sum();
     let at = cluster.leader();
     // Keep all sessions alive meanwhile.
-    let sessions: Vec<_> = cluster.state().sessions().map(|s| s.key).collect();
+    let sessions: Vec<_> = cluster.state().sessions().iter().map(|s| s.key).collect();
     for session in sessions {
         cluster.keep_alive(at, session, 1);
     }

@@ -99,7 +99,10 @@ async fn sample_groups(api: &ApiState) {
         let revision = version.state.revision();
         let measure = move || {
             let state = &version.state;
-            (state.group_keys_bytes_max(), state.stored_specs_bytes())
+            (
+                state.groups().group_keys_bytes_max(),
+                state.groups().stored_specs_bytes(),
+            )
         };
         if seen.replace(revision) == Some(revision) {
             drop(measure);

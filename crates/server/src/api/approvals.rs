@@ -143,7 +143,7 @@ pub(super) fn recent_overrides(
     caller: &Principal,
     now: WallTime,
 ) -> Vec<api::Override> {
-    let made = state.overrides().iter();
+    let made = state.access().overrides().iter();
     made.filter(|made| now.0.saturating_sub(made.at.0) < OVERRIDE_SHOWN_MS)
         .map(|it| override_view(state, caller, it))
         .collect()
@@ -166,13 +166,14 @@ impl ApiState {
                     change.describe().render()
                 );
             }
-            let what = state.describe_change(change).render();
+            let what = state.audit_reader().describe_change(change).render();
             bytes += what.len();
             what
         };
         let waiting = state
+            .access()
             .waiting_changes(now)
-            .filter(|it| !state.has_lapsed(it.0, it.1, crate::clock::wall()));
+            .filter(|it| !state.policy().has_lapsed(it.0, it.1, crate::clock::wall()));
         let waiting = waiting.filter(|(_, change)| {
             change.by == caller.principal || may_view(state, &caller.principal, &change.on)
         });
@@ -187,12 +188,13 @@ impl ApiState {
                     left_ms: change.until.ms_since(now),
                     needs: api::RequiredApproval {
                         action: change.action,
-                        rule: state.current_rule(change),
+                        rule: state.policy().current_rule(change),
                     },
-                    approved_by: state.valid_approvers(change).into_iter().collect(),
+                    approved_by: state.policy().valid_approvers(change).into_iter().collect(),
                 })
                 .collect(),
             overrides: state
+                .access()
                 .overrides()
                 .iter()
                 .map(|it| override_view(state, &caller.principal, it))
@@ -257,7 +259,7 @@ impl ApiState {
     /// Whether a change of members goes through the state first, for approvals or the audit log.
     pub(crate) fn asks_for_members(&self) -> bool {
         let state = &self.publisher.version().state;
-        state.is_guarded() || state.is_recorded()
+        state.access().is_guarded() || state.record().is_recorded()
     }
 
     /// Changes the membership, unless that needs approvals.

@@ -97,7 +97,8 @@ pub(super) fn group_view(state: &coord::State, group: &coord::Group) -> api::Gro
         successor: group.successor().map(|successor| successor.node.clone()),
         transfer_pending: group.pending.is_some(),
         deleting: group.deleting,
-        fault_reports: u32::try_from(state.fault_reports(group).count()).unwrap_or(u32::MAX),
+        fault_reports: u32::try_from(state.group_reader().fault_reports(group).count())
+            .unwrap_or(u32::MAX),
     }
 }
 

@@ -8,7 +8,7 @@ use super::{ApiState, Caller};
 
 /// How many divergences are open, and how many of those are not saved.
 pub(crate) fn count(state: &State) -> (u32, u32) {
-    let states = state.divergences().map(|it| it.tail.state);
+    let states = state.divergences().iter().map(|it| it.tail.state);
     states.fold((0, 0), |(open, unsaved), it| {
         (
             open + u32::from(it.is_open()),
@@ -33,6 +33,7 @@ impl ApiState {
                 .is_none_or(|node| *node == it.tail.node)
                 && version
                     .state
+                    .roles()
                     .allow(&caller.principal, Action::View, shard)
                     .is_ok()
         };
@@ -40,6 +41,7 @@ impl ApiState {
             version
                 .state
                 .divergences()
+                .iter()
                 .filter(is_listed)
                 .cloned()
                 .collect(),

@@ -20,9 +20,9 @@ pub(super) fn explain(
     let group = state.group(name)?;
     let found = coord::Explanation {
         now: version.cluster_time_now(),
-        ..state.explain(name)?
+        ..state.group_reader().explain(name)?
     };
-    let block = state.poll_block(group);
+    let block = state.group_reader().poll_block(group);
     let mut contenders = Vec::new();
     if let Some(holder) = found.tenure.as_ref().and_then(|tenure| tenure.holder)
         && let Some(contender) = group.contenders.get(&holder)
@@ -61,12 +61,12 @@ pub(super) fn explain(
                     None => "it has not answered the poll".to_owned(),
                 }
             }
-            None if group.tenure.is_none() && state.awaits_split(group) => {
+            None if group.tenure.is_none() && state.group_reader().awaits_split(group) => {
                 "it waits for the split to finish".to_owned()
             }
             Some(coord::Exclusion::Outranked { .. } | coord::Exclusion::HolderStays { .. })
                 if matches!(
-                    state.outage_of(&other.node),
+                    state.nodes().outage_of(&other.node),
                     Some(coord::Outage::Unhealthy(_))
                 ) =>
             {
@@ -112,7 +112,7 @@ pub(super) fn explain(
     });
     let way_out = way_out.or_else(|| {
         let mut nodes = (group.contenders.keys()).filter_map(|it| state.session(*it)?.node.as_ref());
-        let node = nodes.find(|it| found.phase == Phase::Vacant && state.is_drained_by_step(it))?;
+        let node = nodes.find(|it| found.phase == Phase::Vacant && state.nodes().is_drained_by_step(it))?;
         Some(format!(
             "a step keeps `{node}` drained; if it runs and has its data, `quorate node uncordon {node}` lets it lead"
         ))
@@ -121,7 +121,7 @@ pub(super) fn explain(
     let degraded = (state.overload().mode() == ClusterMode::Degraded).then(|| {
         "the cluster is degraded, so handovers for priority or spreading wait; see `quorate overload`".to_owned()
     });
-    let set = state.membership(name).map(|membership| {
+    let set = state.shard_reader().membership(name).map(|membership| {
         let nodes = membership.set.members.iter().map(|it| it.node.as_str());
         let (nodes, acks) = (nodes.collect::<Vec<_>>().join(", "), membership.set.acks);
         let start = membership.starts.last();
@@ -159,8 +159,8 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
     let waits =
         group.phase == Phase::Active && group.pending.is_some() && !group.holder_withdraws();
     let name = &group.key.name;
-    let lacks_answers = state.poll_would_wait(group);
-    if lacks_answers && let Some(node) = state.silent_contender(group) {
+    let lacks_answers = state.group_reader().poll_would_wait(group);
+    if lacks_answers && let Some(node) = state.group_reader().silent_contender(group) {
         Some(format!(
             "handovers wait: `{node}` did not answer the last poll. Mend it and restart it, or use \
              `quorate group transfer {name} --force`"
@@ -172,7 +172,7 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
              and may leave the group without a leader meanwhile"
         ))
     } else {
-        (waits && state.awaits_healthy_successor(group)).then(|| {
+        (waits && state.group_reader().awaits_healthy_successor(group)).then(|| {
             "the handover waits: no other open node is known to be healthy, or it has just failed to \
              prepare. See `quorate op agents`; if a check is broken, reload its agent without \
              `[health]`"
@@ -185,8 +185,12 @@ fn reason(state: &coord::State, group: &coord::Group, found: &coord::Explanation
     let Some(tenure) = &found.tenure else {
         return if group.contenders.is_empty() {
             "it has no contenders".to_owned()
-        } else if found.now < state.granting_from() {
-            let seconds = state.granting_from().ms_since(found.now).div_ceil(1_000);
+        } else if found.now < state.groups().granting_from() {
+            let seconds = state
+                .groups()
+                .granting_from()
+                .ms_since(found.now)
+                .div_ceil(1_000);
             format!(
                 "after a restore, it waits up to {seconds} s for leaders that the snapshot does not know"
             )
@@ -403,7 +407,7 @@ fn ordered_by(row: &coord::Transition) -> &'static [Action] {
 pub(super) fn contract(state: &coord::State) -> api::Contract {
     let approval = |row: &coord::Transition| {
         let rules = ordered_by(row).iter().filter_map(|action| {
-            let rule = state.approval_rule(*action)?;
+            let rule = state.access().approval_rule(*action)?;
             Some(format!("{action}: {} from {}", rule.approvals, rule.from))
         });
         rules.collect::<Vec<_>>().join("; ")

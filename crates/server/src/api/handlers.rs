@@ -89,7 +89,8 @@ impl ApiState {
         let (mut bytes, mut more) = (0, false);
         for group in version
             .state
-            .groups_after(&request.prefix, request.after.as_ref())
+            .groups()
+            .after(&request.prefix, request.after.as_ref())
         {
             let configuration = group.tenure.as_ref().map(|tenure| &tenure.configuration);
             bytes += group.spec.size_bytes() + configuration.map_or(0, |c| c.size_bytes()) + 1024;
@@ -171,9 +172,13 @@ impl ApiState {
     ) -> Result<api::NodeList, ApiError> {
         let version = self.read(caller, freshness, Action::View, None).await?;
         let _permit = self.admit_list(caller).await?;
-        self.check_answer(caller, version.state.nodes().map(|node| &node.spec))?;
+        self.check_answer(
+            caller,
+            version.state.sessions().nodes().map(|node| &node.spec),
+        )?;
         let nodes = version
             .state
+            .sessions()
             .nodes()
             .map(|node| convert::node_view(&version.state, node))
             .collect();
@@ -309,17 +314,18 @@ impl ApiState {
             .await?;
         let _permit = self.admit_list(caller).await?;
         let state = &version.state;
-        self.check_answer(caller, state.grants())?;
-        let roles = state.grants().filter_map(|(user, grant)| {
+        self.check_answer(caller, state.roles().grants())?;
+        let roles = state.roles().grants().filter_map(|(user, grant)| {
             // Other names belong to users of the key space alone.
             let user = Principal::new(user).ok()?;
             Some(api::UserRole { user, grant })
         });
         Ok(api::AccessList {
             revision: state.revision(),
-            enabled: state.is_guarded(),
+            enabled: state.access().is_guarded(),
             roles: roles.collect(),
             rules: state
+                .access()
                 .approval_rules()
                 .map(|(action, rule)| api::RequiredApproval { action, rule })
                 .collect(),

@@ -199,7 +199,7 @@ async fn answer(
             .admission
             .check_rate(&context.origin, state, principal.as_str())
             .map_err(super::refusal::of)?;
-        (state.is_guarded(), state.auth().revision())
+        (state.access().is_guarded(), state.auth().revision())
     };
     let key = format!("{principal:?} {rights:?} {is_stale} {uri}");
     let compute = async move || {

@@ -45,6 +45,7 @@ impl ApiState {
             Some(report.shard.as_str()),
         )?;
         state
+            .shard_reader()
             .shard(&report.shard)
             .ok_or_else(|| no_group(&report.shard))?;
         if report.replicas.len() > REPLICAS_MAX

@@ -23,11 +23,16 @@ impl ApiState {
             return Ok(None);
         }
         let state = &self.version_at(context, Freshness::default()).await?.state;
-        match state.request_outcome(id) {
-            None if state.may_have_forgotten_request(age_ms) => Err(ApiError::new(
-                ApiErrorKind::UnknownOutcome,
-                "the servers may have forgotten this request's first attempt, so it is not applied again: check what was done",
-            )),
+        match state.sessions().request_outcome(id) {
+            None if state
+                .sessions()
+                .may_have_forgotten_request(state.now(), age_ms) =>
+            {
+                Err(ApiError::new(
+                    ApiErrorKind::UnknownOutcome,
+                    "the servers may have forgotten this request's first attempt, so it is not applied again: check what was done",
+                ))
+            }
             outcome => Ok(outcome.cloned()),
         }
     }

@@ -243,7 +243,7 @@ async fn resume(
             .await
             .map_err(late)?;
     }
-    if version.state.is_ownerless(session) {
+    if version.state.nodes().is_ownerless(session) {
         let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
         let (outcome, _) = api
             .propose(
@@ -282,7 +282,7 @@ fn may_resume(state: &quorate_coord::State, owner: &Principal, caller: &Principa
     };
     owner == caller
         || *owner == anonymous
-        || !state.is_guarded() && (may_change(owner) || may_change(caller))
+        || !state.access().is_guarded() && (may_change(owner) || may_change(caller))
 }
 
 /// The next item for the node.
@@ -487,7 +487,7 @@ impl<'a> NodeStream<'a> {
         state: &quorate_coord::State,
         is_first: bool,
     ) -> Result<(), End> {
-        let Some(standing) = self.cursor.start(state) else {
+        let Some(standing) = self.cursor.start(state.group_reader()) else {
             return Err(self.gone().await);
         };
         if is_first {
@@ -508,7 +508,9 @@ impl<'a> NodeStream<'a> {
         self.ready.push_back(SessionDown::Standing {
             directive_seq: standing.directive_seq,
             tenures: standing.parts,
-            replicas: state.replica_standing(self.cursor.session().id),
+            replicas: state
+                .shard_reader()
+                .replica_standing(self.cursor.session().id),
         });
         Ok(())
     }
@@ -558,9 +560,9 @@ impl<'a> NodeStream<'a> {
         let session = self.cursor.session();
         let is_due = {
             let (state, user) = (&self.api.publisher.version().state, &self.caller.principal);
-            state.is_ownerless(session)
+            state.nodes().is_ownerless(session)
                 && *user != crate::tls::anonymous()
-                && state.allow(user, Action::Contend, None).is_ok()
+                && state.roles().allow(user, Action::Contend, None).is_ok()
         };
         if is_due && let Err(error) = resume(self.api, self.caller, session).await {
             return Err(refuse(self.down, error).await);

@@ -46,7 +46,7 @@ pub(crate) fn step_status(phase: StepPhase) -> StepStatus {
 fn step_views(version: &Version, number: OperationNumber, operation: &Operation) -> Vec<StepView> {
     let planned = operation.planned().zip(&operation.steps);
     let now = (version.cluster_time_now(), crate::clock::wall());
-    let planned = planned.zip(version.state.steps_wait_for(number, now));
+    let planned = planned.zip(version.state.operation_reader().steps_wait_for(number, now));
     let views = planned.map(|(((stage, planned), step), waits_for)| StepView {
         stage: operation.plan.stages[stage].name.clone(),
         step: planned.clone(),
@@ -120,18 +120,18 @@ fn detail(mut view: OperationView, operation: &Operation) -> OperationDetail {
 
 fn agent_details(state: &State, is_wanted: impl Fn(&NodeName) -> bool) -> Vec<AgentDetail> {
     let has_session = |node: &NodeName| state.node(node).is_some_and(|it| it.session.is_some());
-    let wanted = state.known_agents().filter(|(node, _)| is_wanted(node));
+    let wanted = state.agents().known().filter(|(node, _)| is_wanted(node));
     let details = wanted.map(|(node, known)| {
         let view = AgentView {
             node: node.clone(),
             labels: (*known.labels).clone(),
             commands: (*known.commands).clone(),
         };
-        let outage = state.outage_of(node);
+        let outage = state.nodes().outage_of(node);
         let is_present = outage != Some(quorate_coord::Outage::NoAgent);
         let unheard = "its service has not kept a session alive since it last stopped";
         let why = (outage.map(|it| it.to_string()))
-            .or_else(|| state.is_unheard(node).then(|| unheard.to_owned()));
+            .or_else(|| state.nodes().is_unheard(node).then(|| unheard.to_owned()));
         AgentDetail::new(
             view,
             is_present,
@@ -147,6 +147,7 @@ fn list(version: &Version, wanted: Option<OperationNumber>) -> Result<OperationL
     let state = &version.state;
     let operations = state
         .operations()
+        .iter()
         .filter(|(number, _)| wanted.is_none_or(|it| it == *number));
     let operations: Vec<_> = operations
         .map(|found| view(version, found, wanted.is_some()))
@@ -155,7 +156,7 @@ fn list(version: &Version, wanted: Option<OperationNumber>) -> Result<OperationL
         let message = format!("there is no operation {number}, or no longer");
         return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
     }
-    let agents = state.agents().map(|(node, agent)| AgentView {
+    let agents = state.agents().present().map(|(node, agent)| AgentView {
         node: node.clone(),
         labels: agent.labels.clone(),
         commands: agent.commands.clone(),
@@ -209,8 +210,11 @@ impl ApiState {
         state: &State,
         wanted: Option<OperationNumber>,
     ) -> Result<(), ApiError> {
-        self.check_answer(caller, state.agents())?;
-        self.check_answer(caller, state.operations().filter(|it| Some(it.0) == wanted))
+        self.check_answer(caller, state.agents().present())?;
+        self.check_answer(
+            caller,
+            state.operations().iter().filter(|it| Some(it.0) == wanted),
+        )
     }
 
     pub(super) async fn list_operations(
@@ -237,13 +241,14 @@ impl ApiState {
         let state = &version.state;
         let _permit = self.admit_list(caller).await?;
         self.check_list(caller, state, request.number)?;
-        self.check_answer(caller, state.known_agents())?;
+        self.check_answer(caller, state.agents().known())?;
         let list = list(&version, request.number)?;
         if !state.has(Rule::StepRecords) {
             return Ok(list.into());
         }
         let found = state
             .operations()
+            .iter()
             .filter(|(number, _)| request.number.is_none_or(|it| it == *number));
         let details =
             (list.operations.into_iter().zip(found)).map(|(view, (_, it))| detail(view, it));
@@ -284,11 +289,11 @@ impl ApiState {
             .await?;
         let state = &version.state;
         let is_of_set = |node: &NodeName| {
-            node.as_str().ends_with(&suffix) && state.may_agent_serve(node, &prefix)
+            node.as_str().ends_with(&suffix) && state.nodes().may_agent_serve(node, &prefix)
         };
         self.check_answer(
             caller,
-            state.known_agents().filter(|(node, _)| is_of_set(node)),
+            state.agents().known().filter(|(node, _)| is_of_set(node)),
         )?;
         Ok(SetAgents::new(agent_details(state, is_of_set)))
     }
@@ -327,7 +332,12 @@ impl ApiState {
     ) -> Result<AgentOrders, ApiError> {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
-        let has_agent = |it: &Version| it.state.agents().any(|(_, it)| it.session == session.id);
+        let has_agent = |it: &Version| {
+            it.state
+                .agents()
+                .present()
+                .any(|(_, it)| it.session == session.id)
+        };
         if !has_agent(&version)
             && !has_agent(
                 &*self
@@ -338,17 +348,19 @@ impl ApiState {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
-        let orders = version.state.orders_with_records(session.id);
+        let orders = version.state.operations().orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
         let agent = version
             .state
             .agents()
+            .present()
             .find(|(_, it)| it.session == session.id);
-        let service_start = agent.and_then(|(node, _)| version.state.service_start(node));
+        let service_start =
+            agent.and_then(|(node, _)| version.state.sessions().service_start(node));
         Ok(AgentOrders::new(
             orders.collect(),
-            version.state.ordered_at(),
+            version.state.operations().ordered_at(),
             service_start.unwrap_or_default(),
         ))
     }
@@ -415,7 +427,9 @@ impl ApiState {
             self.await_leader(caller).await?;
             self.version_at(&caller.context, Freshness::default()).await
         };
-        let news = self.after(caller, session, request.known, State::ordered_at);
+        let news = self.after(caller, session, request.known, |state| {
+            state.operations().ordered_at()
+        });
         let (waited, current) = tokio::try_join!(news, is_current)?;
         let version = std::cmp::max_by_key(waited, current, |it| it.applied);
         crate::access::allow_waiter(&version.state, &caller.principal, session)?;
@@ -438,8 +452,8 @@ impl ApiState {
         let version = self.version_for_agent(caller, &request).await?;
         let state = &version.state;
         Ok(StepOrders {
-            orders: state.orders_for(session.id),
-            revision: state.ordered_at(),
+            orders: state.operations().orders_for(session.id),
+            revision: state.operations().ordered_at(),
         })
     }
 

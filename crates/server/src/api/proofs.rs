@@ -53,7 +53,7 @@ impl ApiState {
     pub(crate) fn proof_keys(&self, state: &coord::State) -> ProofKeys {
         ProofKeys {
             issuer: issuer(self.cluster),
-            keys: state.member_keys().clone(),
+            keys: state.members().keys().clone(),
         }
     }
 
@@ -71,11 +71,17 @@ impl ApiState {
         let group = Some(request.group.as_str());
         access::allow(state, &caller.principal, Action::View, group)?;
         let (session, mut proof) = proven(state, &request, issuer(self.cluster))?;
-        let is_stranger = state.is_ownerless(session)
+        let is_stranger = state.nodes().is_ownerless(session)
             && state
+                .roles()
                 .allow(&caller.principal, Action::Contend, group)
                 .is_err();
-        if is_stranger || state.allow_session(&caller.principal, session).is_err() {
+        if is_stranger
+            || state
+                .nodes()
+                .allow_session(&caller.principal, session)
+                .is_err()
+        {
             let message = format!(
                 "only who leads group {:?} and operators of the whole cluster get a proof, and {:?} is neither",
                 request.group, caller.principal
@@ -104,7 +110,7 @@ impl ApiState {
         if in_force < needed {
             return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));
         }
-        if state.member_keys().get(&self.own) == Some(&self.key.public()) {
+        if state.members().keys().get(&self.own) == Some(&self.key.public()) {
             return Ok(());
         }
         let message = "this server has just started, and the others do not know its key yet";

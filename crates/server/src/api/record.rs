@@ -105,10 +105,10 @@ impl ApiState {
 
     /// A checkpoint that others can verify: the state must have this server's key.
     fn sign_checkpoint(&self, state: &State) -> Result<String, ApiError> {
-        if state.record_tree().size() > 0 {
+        if state.record().tree().size() > 0 {
             self.check_key(state)?;
         }
-        Ok(Checkpoint::of(self.cluster, state.record_tree()).sign(&self.key))
+        Ok(Checkpoint::of(self.cluster, state.record().tree()).sign(&self.key))
     }
 
     pub(super) async fn read_record(
@@ -150,9 +150,9 @@ impl ApiState {
             next,
             complete_from,
             size: reader.tree.size(),
-            is_on: state.is_recorded(),
-            key_prefixes: state.recorded_keys().map(str::to_owned).collect(),
-            kept_ms: state.record_kept_ms(),
+            is_on: state.record().is_recorded(),
+            key_prefixes: state.record().recorded_keys().map(str::to_owned).collect(),
+            kept_ms: state.record().kept_ms(),
             checkpoint: self.sign_checkpoint(state)?,
         })
     }
@@ -205,8 +205,8 @@ impl ApiState {
         // An export made before the others have signed a new key could never be verified.
         let vouched = async {
             let mut version = self.publisher.version();
-            while version.state.member_keys().len() > 1
-                && version.state.key_history().awaits_endorsement()
+            while version.state.members().keys().len() > 1
+                && version.state.record().key_history().awaits_endorsement()
             {
                 version = self
                     .publisher
@@ -216,7 +216,14 @@ impl ApiState {
         };
         // The others may be gone.
         let _ = tokio::time::timeout(ENDORSEMENT_TIME, vouched).await;
-        let history = Some(self.publisher.version().state.key_history().clone());
+        let history = Some(
+            self.publisher
+                .version()
+                .state
+                .record()
+                .key_history()
+                .clone(),
+        );
         history
             .filter(|it| it.due_from(&self.key).is_none())
             .ok_or_else(|| behind("this server has not signed the newest keys yet"))
@@ -266,7 +273,7 @@ impl ApiState {
     ) {
         // A transfer to a server that cannot lead is refused, so do not record it.
         let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
-        if may_lead && self.publisher.version().state.is_recorded() {
+        if may_lead && self.publisher.version().state.record().is_recorded() {
             let recording = self.propose_as(
                 context,
                 user,
@@ -284,7 +291,7 @@ impl ApiState {
         user: Principal,
     ) -> bool {
         let command = Command::Audit(AuditCommand::DownloadSnapshot);
-        !state.is_recorded()
+        !state.record().is_recorded()
             || !state.has(Rule::ServerAuditItems)
             || self.propose_as(context, user, command).await
     }

@@ -59,9 +59,9 @@ impl ApiState {
         let version = self
             .read(caller, request.freshness, Action::View, None)
             .await?;
-        let on = version.state.scope_of(&request.name);
+        let on = version.state.policy().scope_of(&request.name);
         crate::access::allow(&version.state, &caller.principal, Action::View, Some(&on))?;
-        let blocked = version.state.blocked_groups(&request.name);
+        let blocked = version.state.group_reader().blocked_groups(&request.name);
         let blocked = blocked.map_err(|rejection| refusal::of_rejection(&rejection))?;
         let groups = blocked.into_iter().map(|it| {
             let (survivor, position) = it.survivor.unzip();

@@ -52,7 +52,7 @@ pub(super) async fn start(
 }
 
 fn check_set(state: &State, set: &GroupName) -> Result<(), ApiError> {
-    match state.shard_sets().any(|(name, _)| name == set) {
+    match state.shards().sets().any(|(name, _)| name == set) {
         true => Ok(()),
         false => Err(refusal::of_rejection(&Rejection::UnknownShards {
             set: set.clone(),
@@ -76,8 +76,18 @@ async fn watch(
         let state = &version.state;
         right.check(state)?;
         check_set(state, set)?;
-        elected.extend(state.shards_changed_after(set, known).cloned());
-        elected.retain(|name| state.shard(name).is_some_and(|it| it.set == *set));
+        elected.extend(
+            state
+                .shard_reader()
+                .shards_changed_after(set, known)
+                .cloned(),
+        );
+        elected.retain(|name| {
+            state
+                .shard_reader()
+                .shard(name)
+                .is_some_and(|it| it.set == *set)
+        });
         known = state.revision();
         if !elected.is_empty() || is_idle {
             send(sender, version, std::mem::take(&mut elected)).await;
@@ -107,7 +117,7 @@ async fn watch(
 async fn send(sender: &Sender, version: Arc<Version>, shards: BTreeSet<GroupName>) {
     let (revision, mut part, mut bytes) = (version.state.revision(), Vec::new(), 0);
     for shard in shards {
-        let Some(route) = version.state.route(&shard) else {
+        let Some(route) = version.state.shard_reader().route(&shard) else {
             continue;
         };
         let replicas = route.replicas.iter();

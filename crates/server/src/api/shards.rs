@@ -19,7 +19,7 @@ const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView {
     let replica = |replica| ReplicaView {
-        status: state.replica_status(name, replica),
+        status: state.shard_reader().replica_status(name, replica),
         node: replica.node.clone(),
     };
     ShardView {
@@ -27,7 +27,7 @@ pub(super) fn view(state: &State, name: &GroupName, shard: &Shard) -> ShardView 
         slots: shard.slots,
         load: shard.load,
         replicas: shard.replicas.iter().map(replica).collect(),
-        waits_for: state.shard_waits_for(name, shard),
+        waits_for: state.shard_reader().shard_waits_for(name, shard),
     }
 }
 
@@ -39,7 +39,8 @@ pub(super) fn may_view_set(state: &State, caller: &Caller, set: &GroupName) -> b
 pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Vec<ShardHostView>) {
     let is_visible = |set: &GroupName| may_view_set(state, caller, set);
     let sets = state
-        .shard_sets()
+        .shards()
+        .sets()
         .filter(|it| is_visible(it.0))
         .map(|(name, set)| {
             let view = ShardSetView {
@@ -52,7 +53,8 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
             (name, view)
         });
     let hosts = state
-        .shard_hosts()
+        .shards()
+        .hosts()
         .filter(|it| it.1.sets.iter().any(is_visible))
         .map(|(name, host)| {
             let view = ShardHostView {
@@ -69,15 +71,15 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
         });
     let mut sets: BTreeMap<&GroupName, ShardSetView> = sets.collect();
     let mut hosts: BTreeMap<&NodeName, ShardHostView> = hosts.collect();
-    for (name, shard) in state.shards() {
+    for (name, shard) in state.shard_reader().iter() {
         let Some(set) = sets.get_mut(&shard.set) else {
             continue;
         };
         set.shards += 1;
-        set.moving += u32::from(shard.is_moving() || state.awaits_placement(&shard.set));
+        set.moving += u32::from(shard.is_moving() || state.shards().awaits_placement(&shard.set));
         let mut is_led = false;
         for replica in &shard.replicas {
-            let status = state.replica_status(name, replica);
+            let status = state.shard_reader().replica_status(name, replica);
             let leads = status == ReplicaStatus::Leads;
             is_led |= leads;
             let Some(host) = hosts.get_mut(&replica.node) else {
@@ -97,10 +99,10 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
 impl ApiState {
     /// Checks that an [`overview`] fits in memory.
     pub(super) fn check_overview(&self, caller: &Caller, state: &State) -> Result<(), ApiError> {
-        let sets = state.shard_sets().map(|it| (Some(it), None));
+        let sets = state.shards().sets().map(|it| (Some(it), None));
         self.check_answer(
             caller,
-            sets.chain(state.shard_hosts().map(|it| (None, Some(it)))),
+            sets.chain(state.shards().hosts().map(|it| (None, Some(it)))),
         )
     }
 
@@ -120,8 +122,9 @@ impl ApiState {
                 let state = &version.state;
                 if state.revision() < revision
                     || !state
-                        .shard_sets()
-                        .any(|(set, _)| state.awaits_placement(set))
+                        .shards()
+                        .sets()
+                        .any(|(set, _)| state.shards().awaits_placement(set))
                 {
                     return;
                 }
@@ -161,7 +164,7 @@ impl ApiState {
             .await?;
         let state = &version.state;
         if let Some(name) = &request.shard {
-            let shard = state.shard(name);
+            let shard = state.shard_reader().shard(name);
             return Ok(ShardList {
                 revision: state.revision(),
                 shards: shard.map(|it| view(state, name, it)).into_iter().collect(),
@@ -173,15 +176,20 @@ impl ApiState {
         let (sets, hosts) = overview(state, caller);
         let mut shards = Vec::new();
         if let Some(set) = &request.set {
-            let all = state.shards().filter(|(_, shard)| shard.set == *set);
+            let all = state
+                .shard_reader()
+                .iter()
+                .filter(|(_, shard)| shard.set == *set);
             shards.extend(all.map(|(name, shard)| view(state, name, shard)));
             shards.sort_by_key(|shard| shard.slots.from);
         }
         if let Some(order) = &request.preview {
-            let allowed = state.allow_preview(&caller.principal, order);
+            let allowed = state.policy().allow_preview(&caller.principal, order);
             allowed.map_err(|rejection| refusal::of_rejection(&rejection))?;
         }
-        let preview = request.preview.map(|order| state.preview_shards(&order));
+        let preview = request
+            .preview
+            .map(|order| state.shard_reader().preview_shards(&order));
         let preview = preview.transpose();
         let preview = preview.map_err(|rejection| refusal::of_rejection(&rejection))?;
         let mut preview = preview.unwrap_or_default();
@@ -211,7 +219,10 @@ impl ApiState {
         let _permit = self.admit_list(caller).await?;
         let mut page = ShardPage::new(state.revision(), Vec::new(), None, Vec::new());
         let Some(set) = &request.set else {
-            for (set, it) in state.shard_health(version.cluster_time_now()) {
+            for (set, it) in state
+                .shard_reader()
+                .shard_health(version.cluster_time_now())
+            {
                 let health =
                     SetHealth::new(set.clone(), it.leaderless, it.under_replicated, it.stuck);
                 page.health
@@ -220,7 +231,11 @@ impl ApiState {
             return Ok(page);
         };
         let is_asked = |it: &Shard| it.set == *set && it.slots.from >= request.from_slot;
-        let mut shards: Vec<_> = state.shards().filter(|(_, it)| is_asked(it)).collect();
+        let mut shards: Vec<_> = state
+            .shard_reader()
+            .iter()
+            .filter(|(_, it)| is_asked(it))
+            .collect();
         shards.sort_by_key(|(_, shard)| shard.slots.from);
         let mut bytes = 0;
         for (name, shard) in shards {
@@ -268,13 +283,13 @@ impl ApiState {
     ) -> Result<ShardNews, ApiError> {
         let (session, known) = (request.session, request.known);
         let mut version = self
-            .after(caller, session, known, State::shards_changed_at)
+            .after(caller, session, known, |state| state.shards().changed_at())
             .await?;
         let is_live = version
             .state
             .session(session.id)
             .is_some_and(|it| it.key == session);
-        if !is_live || known == Revision::ZERO || version.state.shards_changed_at() > known {
+        if !is_live || known == Revision::ZERO || version.state.shards().changed_at() > known {
             // Nodes delete data by this answer, and give up on an error. A lagging server may not
             // know the session yet, or a shard that another server has already assigned.
             version = self
@@ -284,6 +299,7 @@ impl ApiState {
         let state = &version.state;
         crate::access::allow_waiter(state, &caller.principal, session)?;
         let assigned = state
+            .shard_reader()
             .shards_for(session, known)
             .map_err(|rejection| refusal::of_rejection(&rejection))?;
         Ok(ShardNews {

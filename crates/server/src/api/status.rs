@@ -39,7 +39,7 @@ struct Pending {
 impl Pending {
     fn of(state: &State, caller: &Principal) -> Self {
         let mut found = Self::default();
-        for group in state.groups() {
+        for group in state.groups().iter() {
             let is_visible = || may_view(state, caller, group.key.name.as_str());
             let pending = group.pending.as_ref();
             if pending.is_some_and(|pending| pending.kind == PendingKind::Transfer) && is_visible()
@@ -74,7 +74,7 @@ impl ApiState {
     async fn pending(&self, caller: &Principal) -> Pending {
         let (publisher, caller) = (Arc::clone(&self.publisher), caller.clone());
         let scan = move || Pending::of(&publisher.version().state, &caller);
-        if self.publisher.version().state.group_count() <= FEW_GROUPS {
+        if self.publisher.version().state.groups().count() <= FEW_GROUPS {
             return scan();
         }
         run_admitted(SCANNING.acquire(), scan)
@@ -91,8 +91,9 @@ impl ApiState {
         let version = self.publisher.version();
         let state = &version.state;
         let now = crate::clock::now();
-        let phases = Phase::ALL.map(|phase| (phase, state.group_count_in(phase) as u64));
+        let phases = Phase::ALL.map(|phase| (phase, state.groups().count_in(phase) as u64));
         let closed = state
+            .sessions()
             .nodes()
             .filter(|node| node.admission != NodeAdmission::Open);
         let drains = closed.map(|node| api::PendingDrain {
@@ -156,8 +157,8 @@ impl ApiState {
             sync_us: syncs.map_or(0, |of| us(of.typical)),
             sync_worst_us: syncs.map_or(0, |of| us(of.worst)),
             peers: peers.collect(),
-            sessions: state.session_count() as u64,
-            nodes: state.nodes().count() as u64,
+            sessions: state.sessions().count() as u64,
+            nodes: state.sessions().nodes().count() as u64,
             groups: phases.into_iter().filter(|(_, count)| *count > 0).collect(),
             pending_transfers: pending.transfers,
             pending_transfers_total: pending.transfers_total,

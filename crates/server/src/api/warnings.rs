@@ -106,7 +106,7 @@ pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> V
 }
 
 pub(super) fn of_restore(version: &Version) -> Option<Warning> {
-    let left_ms = version.ms_until(version.state.granting_from())?;
+    let left_ms = version.ms_until(version.state.groups().granting_from())?;
     (left_ms > 0).then(|| {
         let message = format!(
             "after a restore, groups and locks get no holder for about {} s; see docs/guides/snapshots.md#restore",

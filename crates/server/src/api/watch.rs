@@ -153,7 +153,7 @@ async fn send_deltas(mut batch: Arc<Batch>, prefix: &str, sender: &Sender) -> Op
 
 fn has_many_groups(api: &ApiState, prefix: &str) -> bool {
     let version = api.publisher.version();
-    let mut groups = version.state.groups_after(prefix, None);
+    let mut groups = version.state.groups().after(prefix, None);
     groups.nth(CHUNK_GROUPS).is_some()
 }
 
@@ -166,7 +166,7 @@ async fn snapshot(
     let (revision, mut after) = (version.state.revision(), None);
     loop {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
-        for group in version.state.groups_after(prefix, after.as_ref()) {
+        for group in version.state.groups().after(prefix, after.as_ref()) {
             let tenure = group.tenure.as_ref();
             bytes += tenure.map_or(0, |it| it.configuration.size_bytes()) + 128;
             chunk.push(convert::group_state(group));

@@ -132,7 +132,7 @@ impl Rescued {
             None => Vec::new(),
         };
         let dropped = Dropped::of(&tail);
-        let (sealed, mut items) = (state.record_tree().clone(), Vec::new());
+        let (sealed, mut items) = (state.record().tree().clone(), Vec::new());
         for entry in &entries {
             let events = catch_unwind(AssertUnwindSafe(|| apply(entry, &mut meta, &mut state)))
                 .map_err(|_| BootError::ApplyPanicked(EntryLabel::of(entry)))?;
@@ -145,7 +145,7 @@ impl Rescued {
             folder: RecordFolder::of(path),
             tree: sealed,
         };
-        let audit_log = (state.record_tree().size() > 0)
+        let audit_log = (state.record().tree().size() > 0)
             .then(|| RescuedLog::new(&data_dir, &state, files, items))
             .transpose()?;
         if let Some(dropped) = &dropped {

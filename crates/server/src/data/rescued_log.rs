@@ -49,12 +49,13 @@ impl RescuedLog {
     ) -> Result<Self, BootError> {
         let seed = clock::random_bytes().map_err(BootError::Random)?;
         let key = MemberKey::from_seed(&data_dir.key_seed(seed)?);
-        let mut keys = state.key_history().clone();
+        let mut keys = state.record().key_history().clone();
         if let Some(due) = keys.due_from(&key) {
             keys.endorse(&key.public(), due);
         }
         Ok(Self {
-            checkpoint: Checkpoint::of(data_dir.identity().cluster, state.record_tree()).sign(&key),
+            checkpoint: Checkpoint::of(data_dir.identity().cluster, state.record().tree())
+                .sign(&key),
             keys,
             files,
             replayed,

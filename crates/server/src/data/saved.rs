@@ -194,8 +194,8 @@ impl Saved {
             kv_revision: self.state.kv().revision(),
             keys: self.state.kv().key_count(),
             kv_bytes: self.state.kv().size_bytes(),
-            sessions: self.state.sessions().count() as u64,
-            groups: self.state.groups().count() as u64,
+            sessions: self.state.sessions().iter().count() as u64,
+            groups: self.state.groups().iter().count() as u64,
             members: self
                 .meta
                 .configuration
@@ -209,12 +209,12 @@ impl Saved {
     /// How many items the audit log had. A snapshot has none of them, only their root.
     #[must_use]
     pub fn audit_items(&self) -> u64 {
-        self.state.record_tree().size()
+        self.state.record().tree().size()
     }
 
     /// The TTLs of the sessions without a node. Any of them may have taken a lock since.
     pub fn lease_ttls(&self) -> impl Iterator<Item = Duration> {
-        let leases = self.state.sessions().filter(|it| it.node.is_none());
+        let leases = self.state.sessions().iter().filter(|it| it.node.is_none());
         leases.map(|it| Duration::from_millis(it.ttl_ms))
     }
 
@@ -254,17 +254,17 @@ impl Saved {
         let before = self.state.cluster_time();
         let asked_ms = u64::try_from(ttl_longest.as_millis()).unwrap_or(u64::MAX);
         // Left by a recovery that dropped sessions, or by an earlier restore.
-        let pending_ms = self.state.granting_from().ms_since(before);
+        let pending_ms = self.state.groups().granting_from().ms_since(before);
         let restore = Restore {
             ttl_ms_longest: asked_ms.max(pending_ms),
             drift: config.drift,
         };
         let mut state = self.state;
-        let old_log = state.record_tree().clone();
+        let old_log = state.record().tree().clone();
         (saved + 1..epoch.0).for_each(|_| state.skip_epoch());
         state = state.restored(&restore);
         state.revoke_leases(asked_ms);
-        let waits = Duration::from_millis(state.granting_from().ms_since(before));
+        let waits = Duration::from_millis(state.groups().granting_from().ms_since(before));
         let restored = Restored {
             cluster: config.cluster_id(),
             epoch,

@@ -109,7 +109,14 @@ impl Gate {
             return access::refusal_as_etcd(&refused).into_http();
         }
         caller::catch_up(&self.etcd.api, &mut request).await;
-        let is_guarded = self.etcd.api.publisher.version().state.is_guarded();
+        let is_guarded = self
+            .etcd
+            .api
+            .publisher
+            .version()
+            .state
+            .access()
+            .is_guarded();
         // Boxing this wait keeps the future of every call small.
         if is_guarded
             && let Err(refused) =

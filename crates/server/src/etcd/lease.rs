@@ -47,7 +47,7 @@ fn renewable(state: &State, caller: &Caller, id: SessionId) -> Result<Option<Ses
         auth.check_lease(user, id.0, &state.kv().lease_lookup())
     })?;
     // On a stream from before access control, only the token names the user.
-    let owned = state.allow_session(&caller.sharer(), session.key);
+    let owned = state.nodes().allow_session(&caller.sharer(), session.key);
     owned.map_err(|rejection| errors::of_rejection(&rejection))?;
     match &session.node {
         None => Ok(Some(session.key)),
@@ -125,7 +125,13 @@ impl Etcd {
                 return Err(errors::behind());
             }
             if !caller.has_ownerless_leases
-                && self.api.publisher.version().state.is_ownerless(session)
+                && self
+                    .api
+                    .publisher
+                    .version()
+                    .state
+                    .nodes()
+                    .is_ownerless(session)
             {
                 let (api, user) = (self.api.clone(), caller.sharer());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
@@ -323,11 +329,13 @@ impl Lease for Etcd {
                 version
                     .state
                     .sessions()
+                    .iter()
                     .try_for_each(|it| auth.check_lease_read(user, it.key.id.0, &keys))
             })?;
             let leases: Vec<_> = version
                 .state
                 .sessions()
+                .iter()
                 .filter(|session| !session.revoked)
                 .map(|session| pb::LeaseStatus {
                     id: session.key.id.0.cast_signed(),

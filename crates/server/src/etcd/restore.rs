@@ -18,7 +18,10 @@ impl Etcd {
     /// How long the wait still lasted at the last entry.
     pub(super) fn restore_wait_ms(&self) -> u64 {
         let state = &self.api.publisher.version().state;
-        state.granting_from().ms_since(state.cluster_time())
+        state
+            .groups()
+            .granting_from()
+            .ms_since(state.cluster_time())
     }
 
     /// Returns once locks may be granted.

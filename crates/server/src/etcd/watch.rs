@@ -158,7 +158,7 @@ impl Etcd {
         let checked = caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)
         });
-        if version.state.is_guarded()
+        if version.state.access().is_guarded()
             && checked
                 .as_ref()
                 .is_err_and(|it| it.code() == Code::PermissionDenied)

@@ -252,7 +252,7 @@ impl Tracker {
             back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
             was_unhealthy: false,
             was_failing: false,
-            has_agent: at.state.knows_agent(&node),
+            has_agent: at.state.agents().knows(&node),
             session,
             node,
             ttl_ms,
@@ -266,7 +266,7 @@ impl Tracker {
             && let Some((session, (node, ttl_ms))) = tenure
                 .holder
                 .and_then(|it| self.sessions.get_key_value(&it))
-            && at.state.knows_agent(node)
+            && at.state.agents().knows(node)
         {
             let release = Expiry {
                 at_ms: at.unix_ms(),
@@ -418,7 +418,7 @@ pub(super) async fn follow_forever(api: Arc<ApiState>) {
     let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
     loop {
         let ((version, mut place), mut tracker) = (api.publisher.subscribe(), Tracker::default());
-        for node in version.state.nodes() {
+        for node in version.state.sessions().nodes() {
             tracker.note_node(&version.state, &node.spec.name);
         }
         *lock(&api.history.tracker) = tracker;

@@ -19,8 +19,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: Expiry) {
     let problem = async {
         loop {
-            if let Some(Outage::Unhealthy(why)) =
-                api.publisher.version().state.outage_of(&release.node)
+            if let Some(Outage::Unhealthy(why)) = api
+                .publisher
+                .version()
+                .state
+                .nodes()
+                .outage_of(&release.node)
             {
                 return why.to_owned();
             }

@@ -128,7 +128,8 @@ impl Keeper {
         let young = WallTime(
             version
                 .state
-                .record_kept_ms()
+                .record()
+                .kept_ms()
                 .map_or(0, |it| now.0.saturating_sub(it)),
         );
         let mut expired = self.exchange.view.expired_before(&version.state);

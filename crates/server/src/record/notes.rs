@@ -53,7 +53,7 @@ impl ApiState {
     /// tried.
     pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
         let state = &self.publisher.version().state;
-        if state.is_recorded() && state.has(Rule::ServerAuditItems) {
+        if state.record().is_recorded() && state.has(Rule::ServerAuditItems) {
             self.denials.add(Some(user.clone()), call, 1);
         }
     }
@@ -97,6 +97,7 @@ impl ApiState {
             .publisher
             .version()
             .state
+            .record()
             .key_history()
             .due_from(&self.key)
         else {

@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 impl RecordView {
     /// Waits until a new check has found this server's log whole, with at least `size` items.
     pub(super) async fn copied(&self, publisher: &Publisher, size: u64) {
-        while publisher.version().state.record_tree().size() < size {
+        while publisher.version().state.record().tree().size() < size {
             sleep(CHECK_INTERVAL).await;
         }
         let asked_at = Some(Instant::now());
@@ -41,7 +41,7 @@ impl ApiState {
             return Ok(());
         };
         let state = &self.publisher.version().state;
-        let size = state.record_tree().size();
+        let size = state.record().tree().size();
         let mut staying = Vec::from_iter(self.membership.borrow().members().keys().copied());
         staying.retain(|it| *it != leaving);
         if size == 0 || !state.has(Rule::AuditCopies) || staying.is_empty() {

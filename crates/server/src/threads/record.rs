@@ -39,7 +39,7 @@ pub(crate) fn spawn(
 ) -> std::io::Result<(Feed, watch::Receiver<u64>, JoinHandle<()>)> {
     let (sender, receiver) = channel();
     let (written, readable) = watch::channel(0);
-    let size = state.record_tree().size();
+    let size = state.record().tree().size();
     let thread = std::thread::Builder::new()
         .name("quorate-record".to_owned())
         .spawn(move || {
@@ -103,7 +103,7 @@ impl Feed {
     /// Passes on the items of a new version. An error means that the server is stopping.
     pub(crate) fn published(&self, published: &Published) {
         if published.reset {
-            let size = published.state.record_tree().size();
+            let size = published.state.record().tree().size();
             drop(self.0.0.send(Work::Skip(size)));
         }
         for event in published.applied.iter().flat_map(|entry| &entry.events) {
@@ -124,7 +124,7 @@ impl Recorder {
 
     /// Waits until all items of a state are durable. False if the server stops before.
     pub(crate) fn sync(&self, state: &State) -> bool {
-        let size = state.record_tree().size();
+        let size = state.record().tree().size();
         if size == 0 {
             return true;
         }

@@ -267,7 +267,7 @@ async fn a_server_that_is_stopped_records_the_denials_that_wait() {
     let admin = client_of(&cluster, &nobody, "admin").await;
     change(&admin, AccessChange::Record(true)).await.unwrap();
     let mut server = cluster.servers[0].take().unwrap();
-    let items = |server: &quorate_server::RunningServer| server.state().record_tree().size();
+    let items = |server: &quorate_server::RunningServer| server.state().record().tree().size();
     let before = items(&server);
     nobody.get("first").await.unwrap_err();
     // The next denial then waits for the end of the interval.

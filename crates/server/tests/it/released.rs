@@ -79,9 +79,13 @@ async fn a_data_directory_of_the_first_release_is_opened_whole_and_gone_on_from(
 
         let state = cluster.server(0).state();
         state.check_invariants();
-        let sessions: Vec<u64> = state.sessions().map(|session| session.key.id.0).collect();
+        let sessions: Vec<u64> = state
+            .sessions()
+            .iter()
+            .map(|session| session.key.id.0)
+            .collect();
         assert_eq!(sessions, [1, 2, 77]);
-        let holders = state.groups().map(|group| {
+        let holders = state.groups().iter().map(|group| {
             assert_eq!((group.phase, group.contenders.len()), (Phase::Active, 2));
             let tenure = group.tenure.as_ref().unwrap();
             let node = tenure.node.as_ref().unwrap().as_str().to_owned();

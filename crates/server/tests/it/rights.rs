@@ -134,7 +134,7 @@ async fn the_audit_log_names_the_user_of_a_token_even_without_access_control() {
     use quorate_wire::api::{AccessChange, ChangeAccess, ReadRecord};
     let cluster = start(1).await;
     // Reading the log takes a signed checkpoint.
-    let has_key = || (!cluster.server(0).state().member_keys().is_empty()).then_some(());
+    let has_key = || (!cluster.server(0).state().members().keys().is_empty()).then_some(());
     crate::support::eventually("the server's key is known", has_key).await;
     let (client, timeout) = (cluster.client(0).await, std::time::Duration::from_secs(30));
     let record = ChangeAccess {

@@ -62,7 +62,7 @@ impl World {
     pub(super) fn turn_record_on(&self) -> Option<Command> {
         let state = self.checkers.full.state();
         let is_due = self.setup.is_recorded
-            && !state.is_recorded()
+            && !state.record().is_recorded()
             && state.feature_level() > FEATURE_LEVEL_FIRST
             && self.call_next.is_multiple_of(4);
         let change = AccessChange::Record { is_on: true };
@@ -73,12 +73,12 @@ impl World {
     pub(super) fn turn_access_on(&self) -> Option<Command> {
         let state = self.checkers.full.state();
         if !self.setup.is_guarded
-            || state.is_guarded()
+            || state.access().is_guarded()
             || state.feature_level() == FEATURE_LEVEL_FIRST
         {
             return None;
         }
-        let change = match state.grants().next() {
+        let change = match state.roles().grants().next() {
             None => AccessChange::Grant {
                 user: user("sim"),
                 grant: AccessGrant {

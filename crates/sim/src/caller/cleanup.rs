@@ -37,12 +37,13 @@ impl World {
             return None;
         }
         let state = self.checkers.full.state().clone();
-        if let Some((node, _)) = state.shard_hosts().find(|(_, host)| host.is_drained) {
+        if let Some((node, _)) = state.shards().hosts().find(|(_, host)| host.is_drained) {
             let order = ShardOrder::Fill { node: node.clone() };
             return Some(Command::SteerShards { order });
         }
-        if state.operations().all(|(_, it)| it.is_over) {
+        if state.operations().iter().all(|(_, it)| it.is_over) {
             let closed = state
+                .sessions()
                 .nodes()
                 .find(|it| it.admission != NodeAdmission::Open)?;
             return Some(Command::AdmitNode {
@@ -52,23 +53,27 @@ impl World {
         }
         let mut agents = state
             .agents()
+            .present()
             .filter_map(|(_, it)| state.session(it.session));
         if let Some(revoked) = agents.find(|session| session.revoked) {
             return Some(Command::CloseSession {
                 session: revoked.key,
             });
         }
-        let lacks_agent = |name| state.agents().all(|(node, _)| node != name);
+        let lacks_agent = |name| state.agents().present().all(|(node, _)| node != name);
         if let Some(node) = self.nodes.iter().position(|it| lacks_agent(&it.spec.name)) {
             // Another user may have taken the agent's name.
-            if state.is_guarded() && state.feature_level().0 >= 3 && self.random.u8(..4) == 0 {
+            if state.access().is_guarded()
+                && state.feature_level().0 >= 3
+                && self.random.u8(..4) == 0
+            {
                 let node = self.nodes[node].spec.name.clone();
                 return Some(self.release_name(node));
             }
             return Some(self.start_agent(node));
         }
         self.report_step(StepResult::Done).or_else(|| {
-            let mut running = state.operations().filter(|(_, it)| !it.is_over);
+            let mut running = state.operations().iter().filter(|(_, it)| !it.is_over);
             running.find_map(|(operation, found)| {
                 let steer = |order| Command::SteerOperation { operation, order };
                 let has_failed = found.steps.iter().any(|it| it.phase == StepPhase::Failed);
@@ -121,12 +126,13 @@ fn may_be_needed(state: &State, node: &NodeName) -> bool {
     };
     let mut groups = state
         .groups()
+        .iter()
         .filter(|it| it.contenders.contains_key(&session));
     groups.any(|group| {
         let others = group.contenders.keys().filter(|other| **other != session);
         let able = others.filter_map(|other| surely_eligible(state, group, *other));
         // A shard has up to three replicas here, and keeps a majority.
-        able.count() < 1 + usize::from(state.shard(&group.key.name).is_some())
+        able.count() < 1 + usize::from(state.shard_reader().shard(&group.key.name).is_some())
             || group.spec.policy != ElectionPolicy::Priority
     })
 }
@@ -134,7 +140,7 @@ fn may_be_needed(state: &State, node: &NodeName) -> bool {
 /// Whether a step has failed on another node. Without health commands both may be down, so each
 /// keeps the other from being tried again.
 fn has_failed_elsewhere(state: &State, node: &NodeName) -> bool {
-    let running = state.operations().filter(|(_, it)| !it.is_over);
+    let running = state.operations().iter().filter(|(_, it)| !it.is_over);
     running.flat_map(|(_, it)| &it.steps).any(|step| {
         step.phase == StepPhase::Waiting
             && !step.said.is_empty()

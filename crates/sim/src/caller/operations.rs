@@ -22,7 +22,11 @@ impl World {
         if !is_due {
             return None;
         }
-        let under_way = state.operations().filter(|(_, it)| !it.is_over).count();
+        let under_way = state
+            .operations()
+            .iter()
+            .filter(|(_, it)| !it.is_over)
+            .count();
         let number = OperationNumber(self.random.u64(1..8));
         Some(match self.random.u8(..10) {
             0 | 1 if under_way < 2 => Command::StartOperation {
@@ -57,8 +61,13 @@ impl World {
     /// The next command that gives a node an agent. In the calm, its session outlasts the run.
     pub(super) fn start_agent(&mut self, node: usize) -> Command {
         let state = self.checkers.full.state();
-        let is_taken = |id| state.agents().any(|(_, agent)| agent.session == id);
-        let free = state.sessions().find(|session| {
+        let is_taken = |id| {
+            state
+                .agents()
+                .present()
+                .any(|(_, agent)| agent.session == id)
+        };
+        let free = state.sessions().iter().find(|session| {
             let lasts = !self.is_calm() || session.ttl_ms == CALM_TTL_MS;
             lasts && session.node.is_none() && !session.revoked && !is_taken(session.key.id)
         });
@@ -81,7 +90,7 @@ impl World {
     /// An agent's report about any step that is ordered.
     pub(super) fn report_step(&mut self, result: StepResult) -> Option<Command> {
         let state = self.checkers.full.state();
-        let ordered = state.operations().flat_map(|(number, operation)| {
+        let ordered = state.operations().iter().flat_map(|(number, operation)| {
             let steps = (0..).zip(&operation.steps);
             steps.filter_map(move |(at, step)| match step.phase {
                 StepPhase::Ordered { session, .. } => Some((number, at, step.attempt, session)),

@@ -20,14 +20,14 @@ impl World {
         if !is_due {
             return None;
         }
-        if state.shard_sets().next().is_none() {
+        if state.shards().sets().next().is_none() {
             return Some(Command::CreateShards {
                 set: set(),
                 count: u32::try_from(self.setup.shards).expect("a few"),
                 spec: self.draw_shard_spec(),
             });
         }
-        let shards: Vec<_> = state.shards().collect();
+        let shards: Vec<_> = state.shard_reader().iter().collect();
         let (shard, _) = shards[self.random.usize(..shards.len())];
         let shard = shard.clone();
         let mut node = || {

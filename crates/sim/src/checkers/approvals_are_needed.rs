@@ -77,7 +77,7 @@ fn evictions(command: &Command, before: &State) -> &'static [Action] {
         }
         Command::SteerShards { order } => match order {
             ShardOrder::Drain { .. } | ShardOrder::Move { .. } => return &[Action::Drain],
-            ShardOrder::Change { set, spec } => before.shard_sets().any(|(name, it)| {
+            ShardOrder::Change { set, spec } => before.shards().sets().any(|(name, it)| {
                 let old = &it.spec;
                 name == set
                     && (
@@ -136,7 +136,7 @@ pub(super) fn as_ordered(
     else {
         return None;
     };
-    let mut waiting = before.waiting_changes(ClusterTime::default());
+    let mut waiting = before.access().waiting_changes(ClusterTime::default());
     let (_, asked) = waiting.find(|(number, _)| number == change)?;
     let AskedChange::Command(command) = &asked.change else {
         return None;

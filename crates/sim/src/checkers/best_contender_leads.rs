@@ -52,7 +52,7 @@ pub(super) fn surely_electable<'a>(
             .cooldowns
             .iter()
             .filter(|it| it.node == node.spec.name);
-        state.known_agents().next().is_some()
+        state.agents().known().next().is_some()
             && cooldowns.any(|it| it.strict && state.cluster_time() < it.until.plus_ms(period_ms))
     };
     surely_eligible(state, group, session)
@@ -161,7 +161,7 @@ impl Best {
                 continue;
             }
             // A step does not leave a group to a node that may be down.
-            let mut steps = after.operations().flat_map(|(_, it)| &it.steps);
+            let mut steps = after.operations().iter().flat_map(|(_, it)| &it.steps);
             if steps.any(|it| former.is_some() && it.node.as_ref() == former && !it.is_over())
                 && history.may_be_down(after, rival)
             {
@@ -235,7 +235,7 @@ fn left_by(entry: &AppliedEntry, earlier: Option<&Group>, key: &GroupKey) -> BTr
 
 /// The weight of the groups that a node holds or will take over, without `save`.
 fn carried(state: &State, save: &GroupKey, node: &NodeName) -> u64 {
-    let others = state.groups().filter(|group| group.key != *save);
+    let others = state.groups().iter().filter(|group| group.key != *save);
     others
         .filter_map(|group| {
             let tenure = group.tenure.as_ref()?;

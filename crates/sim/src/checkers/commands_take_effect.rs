@@ -115,7 +115,8 @@ impl Step<'_> {
             Command::RevokeSession { session } => {
                 let left = after.session(*session).filter(|session| !session.revoked);
                 let leads = after
-                    .groups_held(*session)
+                    .groups()
+                    .held_by(*session)
                     .any(|group| group.phase != Phase::Revoking);
                 (left.is_some() || leads).then_some("the session was not revoked")
             }
@@ -235,20 +236,20 @@ impl Step<'_> {
                 (after.feature_level() < *level).then_some("the level is lower")
             }
             Command::MemberKeys { keys } => {
-                let recorded = after.member_keys().iter().map(|(id, key)| (*id, *key));
+                let recorded = after.members().keys().iter().map(|(id, key)| (*id, *key));
                 (!recorded.eq(keys.iter().copied())).then_some("a key is missing")
             }
             Command::Elected { leader, .. } => {
-                let recorded = after.election().map(|election| election.leader);
+                let recorded = after.members().election().map(|election| election.leader);
                 (recorded != Some(*leader)).then_some("the election is not recorded")
             }
             Command::StartOperation { plan } => {
-                let mut operations = after.operations();
+                let mut operations = after.operations().iter();
                 let is_there = operations.any(|(_, operation)| *operation.plan == *plan);
                 (!is_there).then_some("there is no such operation")
             }
             Command::OfferSteps { session, node, .. } => {
-                let mut agents = after.agents();
+                let mut agents = after.agents().present();
                 let is_there = agents.any(|(at, agent)| at == node && agent.session == session.id);
                 (!is_there).then_some("nobody works on the node")
             }
@@ -261,12 +262,15 @@ impl Step<'_> {
             | Command::Audit(_)
             | Command::Names(_) => None,
             Command::CreateShards { set, count, .. } => {
-                let shards = after.shards().filter(|(_, shard)| shard.set == *set);
+                let shards = after
+                    .shard_reader()
+                    .iter()
+                    .filter(|(_, shard)| shard.set == *set);
                 (shards.count() != *count as usize).then_some("a shard is missing")
             }
             Command::HostShards { session, .. } => {
                 let node = after.session(session.id).and_then(|it| it.node.as_ref());
-                let mut hosts = after.shard_hosts();
+                let mut hosts = after.shards().hosts();
                 let is_host =
                     hosts.any(|(name, host)| Some(name) == node && host.away_since.is_none());
                 (!is_host).then_some("the node hosts no shards")
@@ -502,7 +506,7 @@ fn may_report(state: &State, session: SessionKey, tenure: &TenureId, report: &Re
 fn is_so(state: &State, rejection: &Rejection) -> bool {
     match rejection {
         Rejection::UnknownGroup { group } => state.group(group).is_none(),
-        Rejection::UnknownShards { set } => state.shard_sets().all(|(name, _)| name != set),
+        Rejection::UnknownShards { set } => state.shards().sets().all(|(name, _)| name != set),
         Rejection::GroupExists { group, created } => state
             .group(group)
             .is_some_and(|found| found.key.created == *created),
@@ -517,12 +521,12 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
             .session(*session)
             .is_some_and(|found| found.node.is_none()),
         Rejection::UnknownNode { node } => {
-            let mut hosts = state.shard_hosts();
+            let mut hosts = state.shards().hosts();
             state.node(node).is_none() || hosts.all(|(name, _)| name != node)
         }
         Rejection::NodeLive { node, session } => {
             let found = state.node(node).and_then(|node| node.session);
-            let mut agents = state.agents();
+            let mut agents = state.agents().present();
             let works = agents.any(|(at, agent)| at == node && agent.session == *session);
             (found == Some(*session) || works) && state.session(*session).is_some()
         }
@@ -557,7 +561,7 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
         | Rejection::StaleStep { .. }
         | Rejection::CannotChangeShard { .. } => true,
         Rejection::UnknownOperation { operation } => {
-            let mut operations = state.operations();
+            let mut operations = state.operations().iter();
             operations.all(|(number, found)| number != *operation || found.is_over)
         }
         Rejection::NeedsApproval { change, .. } => waits(state, *change),
@@ -572,7 +576,7 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
 }
 
 fn waits(state: &State, change: ChangeNumber) -> bool {
-    let mut waiting = state.waiting_changes(state.cluster_time());
+    let mut waiting = state.access().waiting_changes(state.cluster_time());
     waiting.any(|(number, _)| number == change)
 }
 

@@ -27,8 +27,8 @@ fn hosts(shard: &Shard) -> impl Iterator<Item = &NodeName> {
 impl Deletions {
     /// Notes the replicas that an entry removed.
     pub fn on_committed(&mut self, before: &State, after: &State) {
-        for (name, old) in before.shards() {
-            let new = after.shard(name);
+        for (name, old) in before.shard_reader().iter() {
+            let new = after.shard_reader().shard(name);
             for node in hosts(old) {
                 if new.is_none_or(|new| hosts(new).all(|host| host != node)) {
                     self.removed_at

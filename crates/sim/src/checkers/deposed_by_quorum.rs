@@ -109,7 +109,7 @@ fn check_explained(group: &Group, state: &State) -> Verdict {
     let sessions = group.contenders.keys();
     let standing = sessions.filter(|session| stands(**session, group, state));
     let expected = needed(group.spec.depose_quorum, standing.count());
-    let told = state.fault_reports_needed(group);
+    let told = state.group_reader().fault_reports_needed(group);
     let told = told.map(|told| usize::try_from(told).expect("a small number"));
     if told == expected {
         return Ok(());

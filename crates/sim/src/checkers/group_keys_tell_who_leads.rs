@@ -21,7 +21,7 @@ impl GroupKeys {
     /// # Errors
     /// If a key differs from its group.
     pub fn on_committed(&mut self, entry: &AppliedEntry, before: &State, after: &State) -> Verdict {
-        for group in after.groups() {
+        for group in after.groups().iter() {
             let name = group.key.name.as_str();
             if before.group(&group.key.name) == Some(group) {
                 continue;

@@ -58,7 +58,7 @@ impl Settled {
             }
         }
         // Check unchanged groups, too, since time has passed for them.
-        for group in after.groups() {
+        for group in after.groups().iter() {
             let earlier = before.group(&group.key.name);
             self.checked += 1;
             if before.feature_level() < FeatureLevel(3) {
@@ -118,7 +118,10 @@ impl Settled {
 /// Whether a node may hold one more tenure, and prepare for it.
 fn has_room(node: &Node, state: &State) -> bool {
     let name = &node.spec.name;
-    let tenures = state.groups().filter_map(|group| group.tenure.as_ref());
+    let tenures = state
+        .groups()
+        .iter()
+        .filter_map(|group| group.tenure.as_ref());
     let held = tenures.filter(|tenure| {
         let next = tenure.successor.as_ref().map(|next| &next.node);
         tenure.node.as_ref() == Some(name) || next == Some(name)
@@ -156,7 +159,7 @@ fn undone(
     };
     // The new half of a split waits for nodes that may still serve its slots.
     let is_splitting = state.feature_level() >= FeatureLevel(3)
-        && (state.shard(&group.key.name)).is_some_and(|it| it.split_from.is_some());
+        && (state.shard_reader().shard(&group.key.name)).is_some_and(|it| it.split_from.is_some());
     match group.phase {
         Phase::Vacant if is_splitting => None,
         Phase::Vacant if may_grant && group.contenders.keys().any(fits) => {
@@ -202,8 +205,10 @@ fn undone(
                 // docs/guides/access.md#approvals
                 Phase::Draining
                     if spec.handover_overdue == quorate_types::OverduePolicy::Revoke
-                        && (state.approval_rule(quorate_types::Action::ForcedTransfer))
-                            .is_some() =>
+                        && (state
+                            .access()
+                            .approval_rule(quorate_types::Action::ForcedTransfer))
+                        .is_some() =>
                 {
                     spec.handover_deadline_ms.max(1_000)
                 }
@@ -226,7 +231,7 @@ fn undone(
 
 /// Finds a vacant group whose contender is well, and only closed by a step that runs no command.
 fn idle_in_vain(group: &Group, state: &State, history: &StepHistory) -> Option<&'static str> {
-    let steps = || state.operations().flat_map(|(_, it)| &it.steps);
+    let steps = || state.operations().iter().flat_map(|(_, it)| &it.steps);
     let is_idle = |(session, contender): (&SessionId, &quorate_coord::Contender)| {
         let session = state.session(*session).filter(|it| !it.revoked)?;
         let node = state.node(session.node.as_ref()?)?;
@@ -236,7 +241,7 @@ fn idle_in_vain(group: &Group, state: &State, history: &StepHistory) -> Option<&
             && group.cooldown(&node.spec.name).is_none()
             && has_room(node, state);
         let runs = own().any(|it| matches!(it.phase, StepPhase::Ordered { .. }));
-        let mut agents = state.known_agents();
+        let mut agents = state.agents().known();
         let passes =
             agents.any(|(name, it)| *name == node.spec.name && it.health == NodeHealth::Passing);
         let is_well = !history.may_have_killed(node) && (passes || own().all(|it| it.attempt == 0));
@@ -263,7 +268,7 @@ pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHist
     };
     let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
     let is_in_step = |node: &NodeName| {
-        let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+        let mut steps = state.operations().iter().flat_map(|(_, it)| &it.steps);
         steps.any(|it| it.node.as_ref() == Some(node) && it.attempt > 0 && !it.is_over())
     };
     let contends = |node: &NodeName| {
@@ -272,7 +277,7 @@ pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHist
     };
     let is_short = group.contenders.len() < answers_min.unwrap_or(3) as usize
         || history.has_silent_contender(group);
-    state.known_agents().any(|(node, agent)| {
+    state.agents().known().any(|(node, agent)| {
         let is_unhealthy = matches!(agent.health, NodeHealth::Failing(_))
             || state
                 .node(node)
@@ -287,10 +292,10 @@ pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHist
 /// Whether a step's handover may wait, because no other open contender is known to be well.
 fn may_await_health(group: &Group, state: &State, history: &StepHistory) -> bool {
     let leader = group.tenure.as_ref().and_then(|it| it.node.as_ref());
-    let mut steps = state.operations().flat_map(|(_, it)| &it.steps);
+    let mut steps = state.operations().iter().flat_map(|(_, it)| &it.steps);
     let is_well = |node: &Node| {
         let name = &node.spec.name;
-        let mut agents = state.known_agents();
+        let mut agents = state.agents().known();
         !history.may_be_down(state, node)
             && !agents.any(|(of, it)| of == name && matches!(it.health, NodeHealth::Failing(_)))
     };

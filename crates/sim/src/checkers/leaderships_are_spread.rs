@@ -80,7 +80,7 @@ impl Spread {
             _ => return Ok(()),
         };
         self.checked += 1;
-        let mut groups = after.groups();
+        let mut groups = after.groups().iter();
         let left = groups.find(|group| {
             (is_ordered || group.spec.spread)
                 && !merges(&group.key.name, after)
@@ -143,7 +143,10 @@ fn carried(node: &Node) -> u64 {
 
 /// Whether a group is one of two shards that merge, which stay where they are.
 fn merges(name: &GroupName, state: &State) -> bool {
-    let mut merges = state.shards().filter(|(_, it)| it.merges_into.is_some());
+    let mut merges = state
+        .shard_reader()
+        .iter()
+        .filter(|(_, it)| it.merges_into.is_some());
     merges.any(|(shard, it)| shard == name || it.merges_into.as_ref() == Some(name))
 }
 
@@ -159,6 +162,7 @@ fn evens_out_by_moving<'a>(
         && group.calm_until <= state.cluster_time();
     let donor = state.node(group.tenure.as_ref()?.node.as_ref()?)?;
     let open = state
+        .sessions()
         .nodes()
         .filter(|node| node.admission == NodeAdmission::Open && node.session.is_some());
     let (load, weight) = open.fold((0, 0), |(load, weight), node| {

@@ -32,22 +32,31 @@ impl Endings {
         if after.feature_level() >= FeatureLevel(3) {
             self.merged_at_level2.clear();
             self.note_told(after);
-        } else if after.shards_changed_at() > before.shards_changed_at() {
+        } else if after.shards().changed_at() > before.shards().changed_at() {
             let ended = before
-                .shards()
-                .filter(|(name, _)| after.shard(name).is_none());
+                .shard_reader()
+                .iter()
+                .filter(|(name, _)| after.shard_reader().shard(name).is_none());
             (self.merged_at_level2).extend(ended.filter_map(|(_, it)| it.merges_into.clone()));
         }
         if after.feature_level() > before.feature_level() {
-            self.shards_at_raise += before.shards().filter(|(_, it)| it.is_moving()).count() as u64;
-            self.operations_at_raise +=
-                before.operations().filter(|(_, it)| !it.is_over).count() as u64;
+            self.shards_at_raise += before
+                .shard_reader()
+                .iter()
+                .filter(|(_, it)| it.is_moving())
+                .count() as u64;
+            self.operations_at_raise += before
+                .operations()
+                .iter()
+                .filter(|(_, it)| !it.is_over)
+                .count() as u64;
         }
     }
 
     fn note_told(&mut self, state: &State) {
-        self.told.retain(|(name, _)| state.shard(name).is_some());
-        for (name, shard) in state.shards() {
+        self.told
+            .retain(|(name, _)| state.shard_reader().shard(name).is_some());
+        for (name, shard) in state.shard_reader().iter() {
             let told = shard
                 .replicas
                 .iter()
@@ -67,14 +76,14 @@ impl Endings {
         nodes: &[&NodeSpec],
         has_loaded: impl Fn(usize, &GroupName) -> bool,
     ) -> Verdict {
-        if let Some((number, operation)) = state.operations().find(|(_, it)| !it.is_over) {
+        if let Some((number, operation)) = state.operations().iter().find(|(_, it)| !it.is_over) {
             self.operations.insert(number);
             return unfinished(format!("operation {number} is not over: {operation:?}"));
         }
-        for (set, found) in state.shard_sets() {
+        for (set, found) in state.shards().sets() {
             // Copies from before the set was spread stay, if they have nowhere to go.
             let expected = copies_possible(&found.spec, nodes)..=found.spec.replicas as usize;
-            for (name, shard) in state.shards().filter(|(_, it)| it.set == *set) {
+            for (name, shard) in state.shard_reader().iter().filter(|(_, it)| it.set == *set) {
                 let copies = (0..nodes.len())
                     .filter(|node| has_loaded(*node, name))
                     .filter(|node| {

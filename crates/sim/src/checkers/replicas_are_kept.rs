@@ -21,7 +21,8 @@ pub struct Replicas {
 /// The number of replicas that the operator asked for.
 pub(super) fn asked(state: &State, shard: &Shard) -> usize {
     let (_, set) = state
-        .shard_sets()
+        .shards()
+        .sets()
         .find(|(name, _)| **name == shard.set)
         .expect("a shard has a set");
     set.spec.replicas as usize
@@ -48,7 +49,7 @@ fn has_data(shard: &Shard, replica: &Replica) -> bool {
 /// The nodes with replicas that have the data, but for those that never came back to split it off.
 fn kept<'a>(state: &'a State, shard: &'a Shard) -> impl Iterator<Item = &'a NodeName> {
     let is_live = |name: &NodeName| {
-        let mut hosts = state.shard_hosts();
+        let mut hosts = state.shards().hosts();
         hosts.any(|(found, host)| found == name && host.away_since.is_none())
     };
     let is_kept = move |replica: &&Replica| {
@@ -67,7 +68,7 @@ fn barred<'a>(
     before: &State,
     state: &'a State,
 ) -> Option<(&'a GroupName, &'a NodeName)> {
-    let shards = state.shards();
+    let shards = state.shard_reader().iter();
     let mut replicas =
         shards.flat_map(|(name, shard)| shard.replicas.iter().map(move |it| (name, &it.node)));
     replicas.find(|(name, node)| {
@@ -76,7 +77,7 @@ fn barred<'a>(
             .and_then(|it| it.session)
             .is_some_and(|id| {
                 let contender = |state: &State| state.group(name)?.contenders.get(&id).cloned();
-                let was_leaving = before.shard(name).is_some_and(|shard| {
+                let was_leaving = before.shard_reader().shard(name).is_some_and(|shard| {
                     let mut replicas = shard.replicas.iter();
                     replicas.any(|it| it.node == **node && it.phase == ReplicaPhase::Leaving)
                 });
@@ -92,8 +93,9 @@ fn barred<'a>(
 
 impl Replicas {
     fn update_floors(&mut self, state: &State) {
-        self.floors.retain(|name, _| state.shard(name).is_some());
-        for (name, shard) in state.shards() {
+        self.floors
+            .retain(|name, _| state.shard_reader().shard(name).is_some());
+        for (name, shard) in state.shard_reader().iter() {
             let hosted = shard
                 .replicas
                 .iter()
@@ -102,7 +104,7 @@ impl Replicas {
             let target = shard
                 .merges_into
                 .as_ref()
-                .and_then(|into| state.shard(into));
+                .and_then(|into| state.shard_reader().shard(into));
             let most = target
                 .map_or(usize::MAX, |it| it.replicas.len())
                 .min(asked(state, shard));
@@ -137,18 +139,26 @@ impl Replicas {
         {
             return broken(format!("{node} keeps {shard}, but can never lead it again"));
         }
-        if before.shards_changed_at() == state.shards_changed_at() {
+        if before.shards().changed_at() == state.shards().changed_at() {
             return Ok(());
         }
-        let mut slots: Vec<Slots> = state.shards().map(|(_, shard)| shard.slots).collect();
+        let mut slots: Vec<Slots> = state
+            .shard_reader()
+            .iter()
+            .map(|(_, shard)| shard.slots)
+            .collect();
         slots.sort_by_key(|slots| slots.from);
         let is_next = |next: u32, slots: &Slots| (slots.from == next).then_some(slots.to);
         let last = slots.iter().try_fold(0, is_next);
         if !slots.is_empty() && last != Some(SLOTS) {
             return broken(format!("the slots are {slots:?}"));
         }
-        for (name, old) in before.shards() {
-            let Some((_, new)) = state.shards().find(|(found, _)| *found == name) else {
+        for (name, old) in before.shard_reader().iter() {
+            let Some((_, new)) = state
+                .shard_reader()
+                .iter()
+                .find(|(found, _)| *found == name)
+            else {
                 continue;
             };
             let is_left = |node: &NodeName| {

@@ -20,14 +20,14 @@ const ORDERS_MAX: u32 = 3;
 
 /// Whether the entry that followed `before` began this step.
 fn began(before: &State, number: OperationNumber, at: usize, step: &Step) -> bool {
-    let old = before.operations().find(|(old, _)| *old == number);
+    let old = before.operations().iter().find(|(old, _)| *old == number);
     step.is_under_way() && old.is_none_or(|(_, old)| !old.steps[at].is_under_way())
 }
 
 /// The nodes on which the entry began steps of operations that may leave shards with too few
 /// replicas.
 fn taken_anyway<'a>(before: &State, state: &'a State) -> BTreeSet<&'a NodeName> {
-    let operations = state.operations();
+    let operations = state.operations().iter();
     let operations = operations.filter(|(_, operation)| operation.plan.limits.may_strand);
     let steps = operations.flat_map(|(number, operation)| {
         let steps = operation.steps.iter().enumerate();
@@ -50,7 +50,8 @@ fn staying(shard: &Shard) -> impl Iterator<Item = &NodeName> {
 /// `excused` count as open: another step took them in the same entry, after this one had begun.
 fn thinned(state: &State, down: &NodeName, excused: &BTreeSet<&NodeName>) -> Option<String> {
     let mut shards = state
-        .shards()
+        .shard_reader()
+        .iter()
         .filter(|(_, it)| staying(it).any(|on| on == down));
     let thinned = shards.find(|(name, shard)| {
         let group = state.group(name).expect("a shard is a group");
@@ -81,6 +82,7 @@ fn out_of_turn(
     use StepPhase::{Done, Skipped, Undone};
     let (_, old) = before
         .operations()
+        .iter()
         .find(|(old, it)| *old == number && !it.is_over)?;
     let steps = || operation.steps.iter().zip(operation.planned());
     let open = steps().find(|(step, _)| !matches!(step.phase, Done | Skipped | Undone));
@@ -110,7 +112,7 @@ fn out_of_turn(
 
 /// Whether a node held one tenure throughout an entry.
 fn keeps_tenure(before: &State, state: &State, node: &NodeName) -> bool {
-    state.groups().any(|group| {
+    state.groups().iter().any(|group| {
         let holder = group.tenure.as_ref().and_then(|it| it.node.as_ref());
         let old = before.group(&group.key.name);
         holder == Some(node) && old.is_some_and(|old| old.tenure_key() == group.tenure_key())
@@ -171,13 +173,13 @@ impl Steps {
                 other => return broken(format!("a report about {attempt} counts: {other:?}")),
             }
         }
-        for (node, agent) in state.agents() {
+        for (node, agent) in state.agents().present() {
             let zone = agent.labels.get("zone").cloned();
             self.zones.insert(node.clone(), zone);
         }
         let excused = taken_anyway(before, state);
         let mut busy: BTreeSet<&NodeName> = BTreeSet::new();
-        for (number, operation) in state.operations() {
+        for (number, operation) in state.operations().iter() {
             if let Some(what) = out_of_turn(before, state, number, operation) {
                 return broken(what);
             }
@@ -203,7 +205,7 @@ impl Steps {
                     && let Some((_, most)) = &operation.plan.limits.per_label
                 {
                     // Nodes whose agents went away with an order may be down.
-                    let is_away = |name| !state.agents().any(|(agent, _)| agent == name);
+                    let is_away = |name| !state.agents().present().any(|(agent, _)| agent == name);
                     let down = operation.steps.iter().filter(|it| {
                         let name = it.node.as_ref().filter(|name| *name != node);
                         let is_waiting = it.phase == StepPhase::Waiting && it.attempt > 0;
@@ -250,6 +252,7 @@ impl Steps {
             }
             let was_over = before
                 .operations()
+                .iter()
                 .any(|(old, found)| old == number && found.is_over);
             self.over += u64::from(operation.is_over && !was_over);
         }

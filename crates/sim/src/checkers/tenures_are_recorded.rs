@@ -22,7 +22,7 @@ pub struct Recorded {
 
 fn led(state: &State) -> BTreeMap<GroupName, TenureNumber> {
     let leads = |phase| matches!(phase, Phase::Active | Phase::Draining | Phase::Revoking);
-    let led = state.groups().filter(|group| leads(group.phase));
+    let led = state.groups().iter().filter(|group| leads(group.phase));
     led.filter_map(|group| Some((group.key.name.clone(), group.tenure.as_ref()?.number)))
         .collect()
 }
@@ -57,17 +57,17 @@ impl Recorded {
                 return broken(why);
             }
         }
-        if self.tree != *state.record_tree() {
+        if self.tree != *state.record().tree() {
             return broken("the state's tree seals other items".to_owned());
         }
         let now = led(state);
-        if self.was_on && state.is_recorded() && self.led != now {
+        if self.was_on && state.record().is_recorded() && self.led != now {
             return broken(format!(
                 "by the record {:?} are led, really {now:?}",
                 self.led
             ));
         }
-        self.was_on = state.is_recorded();
+        self.was_on = state.record().is_recorded();
         self.led = now;
         Ok(())
     }
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn an_item_that_the_tree_does_not_have_is_reported() {
-        let bytes = State::new().record_restore(State::new().record_tree());
+        let bytes = State::new().record_restore(State::new().record().tree());
         let item = std::sync::Arc::new(Item::decode(&bytes).unwrap().into());
         let entry = AppliedEntry {
             index: LogIndex(1),

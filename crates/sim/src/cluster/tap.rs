@@ -42,7 +42,7 @@ impl Committed {
         else {
             return self.envelope.request == RequestKey::Internal;
         };
-        let mut orders = self.before.orders_for(session.id).into_iter();
+        let mut orders = self.before.operations().orders_for(session.id).into_iter();
         !self.is_retry
             && orders.any(|order| {
                 (order.operation, order.step, order.attempt) == (*operation, *step, *attempt)

@@ -12,7 +12,10 @@ impl World {
     /// Whether the set has its size, and all members replicate from a writable primary.
     pub(super) fn is_whole(&self) -> bool {
         let (state, members) = (self.cluster.state(), self.members());
-        let Some((primary, membership)) = self.writable().next().zip(state.membership(&shard()))
+        let Some((primary, membership)) = self
+            .writable()
+            .next()
+            .zip(state.shard_reader().membership(&shard()))
         else {
             return false;
         };
@@ -26,11 +29,15 @@ impl World {
             .filter(|at| members.contains(&self.hosts[*at].name))
             .filter(is_in_sync);
         let size = state
-            .shard_sets()
+            .shards()
+            .sets()
             .next()
             .map_or(0, |(_, it)| it.spec.replicas as usize);
-        let is_settled =
-            membership.change.is_none() && state.shard(&shard()).is_some_and(|it| !it.is_moving());
+        let is_settled = membership.change.is_none()
+            && state
+                .shard_reader()
+                .shard(&shard())
+                .is_some_and(|it| !it.is_moving());
         is_settled && members.len() == size && in_sync.count() == size
     }
 

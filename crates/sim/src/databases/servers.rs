@@ -33,7 +33,7 @@ pub(super) fn spec(replicas: u32) -> ShardSpec {
 }
 
 fn members_in(state: &State) -> Vec<NodeName> {
-    let membership = state.membership(&shard()).into_iter();
+    let membership = state.shard_reader().membership(&shard()).into_iter();
     let members = membership.flat_map(|membership| &membership.set.members);
     members.map(|member| member.node.clone()).collect()
 }
@@ -63,7 +63,7 @@ impl World {
     }
 
     pub(super) fn is_blocked(&self) -> bool {
-        let blocked = self.cluster.state().blocked_groups(&set());
+        let blocked = self.cluster.state().group_reader().blocked_groups(&set());
         blocked.is_ok_and(|groups| !groups.is_empty())
     }
 

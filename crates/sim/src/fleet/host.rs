@@ -366,6 +366,7 @@ impl World {
         let standing = self
             .cluster
             .state()
+            .group_reader()
             .standing(session.id)
             .expect("a live session");
         // Release and answer late, so that failures and steps can happen during handovers and
@@ -404,6 +405,7 @@ impl World {
         let service_start = self
             .cluster
             .state()
+            .sessions()
             .service_start(&host.name)
             .unwrap_or_default();
         let result = (health.clone(), service_start);
@@ -444,7 +446,12 @@ impl World {
             self.offer(at);
         }
         self.keep_alive(Client::Agent(at), session);
-        let order = self.cluster.state().orders_for(session.id).pop();
+        let order = self
+            .cluster
+            .state()
+            .operations()
+            .orders_for(session.id)
+            .pop();
         let Some(order) = order.filter(|order| ended.as_ref() != Some(order)) else {
             return Ok(());
         };
@@ -474,7 +481,7 @@ impl World {
         let mut held = self.hosts[at]
             .session
             .into_iter()
-            .flat_map(|it| self.cluster.state().groups_held(it.id));
+            .flat_map(|it| self.cluster.state().groups().held_by(it.id));
         held.any(|it| names.is_empty() || names.iter().any(|name| name == it.key.name.as_str()))
     }
 

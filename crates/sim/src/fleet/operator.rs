@@ -36,7 +36,12 @@ impl World {
         if self.ordered.len() < 2 && self.strikes(30) {
             self.start_operation();
         }
-        self.has_transfer &= self.cluster.state().groups().any(|it| it.pending.is_some());
+        self.has_transfer &= self
+            .cluster
+            .state()
+            .groups()
+            .iter()
+            .any(|it| it.pending.is_some());
         if self.has_health && !self.has_sidecars && self.strikes(300) {
             let at = self.random.usize(..self.hosts.len());
             let transfer = Command::Transfer {
@@ -59,6 +64,7 @@ impl World {
                 .cluster
                 .state()
                 .operations()
+                .iter()
                 .find(|(it, _)| *it == number);
             let operation = found.expect("it is remembered").1.clone();
             if operation.is_over {
@@ -270,6 +276,7 @@ impl World {
             .cluster
             .state()
             .groups()
+            .iter()
             .filter(|it| it.holder().is_some());
         let pending = led.filter_map(|it| it.pending.as_ref());
         let mut ordered = pending.filter(|it| it.kind != PendingKind::Spread);
@@ -284,6 +291,7 @@ impl World {
         match self
             .cluster
             .state()
+            .sessions()
             .nodes()
             .find(|it| it.admission != NodeAdmission::Open)
         {

@@ -281,7 +281,7 @@ impl Model for Coord {
     fn describe(&self, world: &World) -> String {
         let state = &world.state;
         let mut text = format!("at {:?}:", state.cluster_time());
-        for group in state.groups() {
+        for group in state.groups().iter() {
             let tenure = group.tenure.as_ref();
             let node = tenure.and_then(|t| t.node.as_ref());
             text.push_str(&format!(

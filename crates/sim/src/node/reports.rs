@@ -36,7 +36,7 @@ impl World {
         };
         // A group led by the faulty node, or any group.
         let found = if suspects_first {
-            state.groups().find_map(led_badly)
+            state.groups().iter().find_map(led_badly)
         } else {
             state.group(&self.groups[group]).and_then(led_badly)
         };

@@ -66,7 +66,7 @@ impl World {
             self.poll_shards(node);
         }
         let this = &mut self.nodes[node];
-        let has_set = self.checkers.full.state().shard_sets().next().is_some();
+        let has_set = self.checkers.full.state().shards().sets().next().is_some();
         if !has_set || !this.wants.is_empty() {
             return;
         }

@@ -249,9 +249,9 @@ impl World {
             node.break_stream();
             node.process.stream_ms = Some(0);
             let state = self.cluster.state();
-            let standing = quorate_coord::DirectiveCursor::new(session).start(state);
+            let standing = quorate_coord::DirectiveCursor::new(session).start(state.group_reader());
             let message = standing.map_or(Message::Gone, |it| {
-                Message::Standing(it, state.replica_standing(session.id))
+                Message::Standing(it, state.shard_reader().replica_standing(session.id))
             });
             self.send_down(session, message);
         }

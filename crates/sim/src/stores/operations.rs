@@ -87,7 +87,13 @@ impl World {
                 continue;
             };
             let due = self.agents[index].due.take();
-            let Some(order) = self.cluster.state().orders_for(session.id).pop() else {
+            let Some(order) = self
+                .cluster
+                .state()
+                .operations()
+                .orders_for(session.id)
+                .pop()
+            else {
                 continue;
             };
             let due_ms = match due.filter(|(old, _)| *old == order) {
@@ -104,7 +110,7 @@ impl World {
     }
 
     fn steer_operations(&mut self) {
-        let operations = self.cluster.state().operations();
+        let operations = self.cluster.state().operations().iter();
         let running: Vec<_> = operations
             .filter(|(_, it)| !it.is_over)
             .map(|(number, it)| (number, it.paused.is_some()))
@@ -121,7 +127,8 @@ impl World {
     fn start_operation(&mut self) {
         let run = self.random.choice(["restart", "wipe", "wipe"]);
         // Without a drain, a shard's only replica may be taken.
-        let has_spares = (self.cluster.state().shards()).all(|(_, it)| it.replicas.len() > 1);
+        let has_spares =
+            (self.cluster.state().shard_reader().iter()).all(|(_, it)| it.replicas.len() > 1);
         let after = match self.random.u8(..3) {
             0 if has_spares => StepCondition::Nothing,
             _ => StepCondition::Drained,
@@ -190,8 +197,8 @@ impl World {
     /// Without faults, most copies of each shard stay up. Of two, one does.
     fn check_others_are_up(&self, index: usize) -> Verdict {
         let state = self.cluster.state();
-        let (_, set) = state.shard_sets().next().expect("it is never deleted");
-        for (name, _) in state.shards() {
+        let (_, set) = state.shards().sets().next().expect("it is never deleted");
+        for (name, _) in state.shard_reader().iter() {
             let key = self.key_of(name);
             let holders =
                 (self.nodes.iter().enumerate()).filter(|(_, it)| it.disk.contains_key(&key));
@@ -211,11 +218,13 @@ impl World {
     /// Asked once all shards are whole.
     pub(super) fn are_operations_over(&self) -> Result<bool, Violation> {
         let state = self.cluster.state();
-        match state.operations().find(|(_, it)| !it.is_over) {
+        match state.operations().iter().find(|(_, it)| !it.is_over) {
             None => Ok(true),
             Some(_) if self.now_ms < FAULTY_MS + CALM_MS => Ok(false),
             Some((number, _)) => {
-                let waits = state.steps_wait_for(number, Default::default());
+                let waits = state
+                    .operation_reader()
+                    .steps_wait_for(number, Default::default());
                 Err(broken(
                     "operations_end",
                     format!("{number} waits: {waits:?}"),

@@ -91,7 +91,7 @@ impl World {
     fn draw_order(&mut self) -> Option<Command> {
         let (spec, is_restored) = (self.draw_spec(), self.is_restored());
         let (random, state) = (&mut self.random, self.cluster.state());
-        let shards: Vec<_> = state.shards().collect();
+        let shards: Vec<_> = state.shard_reader().iter().collect();
         let (name, found) = *random.choice(&shards)?;
         let (shard, node) = (name.clone(), random.choice(&self.nodes)?.name.clone());
         let order = match random.u8(..20) {
@@ -144,7 +144,8 @@ impl World {
             };
             let (node, state) = (self.nodes[index].name.clone(), self.cluster.state().clone());
             let is_drained = state
-                .shard_hosts()
+                .shards()
+                .hosts()
                 .any(|(name, it)| *name == node && it.is_drained);
             // Later drains are those of steps.
             if self.now_ms < FAULTY_MS + ACCEPT_AFTER_MS
@@ -180,7 +181,11 @@ impl World {
             return;
         }
         let state = self.cluster.state().clone();
-        for blocked in state.blocked_groups(&set()).expect("the set exists") {
+        for blocked in state
+            .group_reader()
+            .blocked_groups(&set())
+            .expect("the set exists")
+        {
             let tenure = state
                 .group(&blocked.group)
                 .and_then(|group| group.tenure.as_ref());
@@ -193,7 +198,9 @@ impl World {
             }
         }
         let is_led = |(name, _)| state.group(name).is_some_and(|it| it.phase.is_believed());
-        if is_restored && state.shards().all(is_led) && !self.counts.contains_key("restores ended")
+        if is_restored
+            && state.shard_reader().iter().all(is_led)
+            && !self.counts.contains_key("restores ended")
         {
             self.count("restores ended");
             let order = ShardOrder::Rebalance { set: set() };
@@ -205,7 +212,10 @@ impl World {
     /// was blocked.
     pub(super) fn on_loss_accepted(&mut self, shard: &GroupName, before: &State) -> Verdict {
         self.count("losses accepted");
-        let blocked = before.blocked_groups(&set()).expect("the set exists");
+        let blocked = before
+            .group_reader()
+            .blocked_groups(&set())
+            .expect("the set exists");
         let blocked = blocked.into_iter().find(|blocked| blocked.group == *shard);
         let (survivor, _) = blocked
             .and_then(|blocked| blocked.survivor)
@@ -213,6 +223,7 @@ impl World {
         let slots = self
             .cluster
             .state()
+            .shard_reader()
             .shard(shard)
             .expect("it was blocked")
             .slots;
@@ -230,7 +241,7 @@ impl World {
     }
 
     pub(super) fn key_of(&self, shard: &GroupName) -> ShardKey {
-        let membership = self.cluster.state().membership(shard);
+        let membership = self.cluster.state().shard_reader().membership(shard);
         ShardKey {
             name: shard.clone(),
             id: membership.expect("the set has replica sets").id,
@@ -239,8 +250,8 @@ impl World {
 
     fn find_unfinished(&self) -> Option<String> {
         let state = self.cluster.state();
-        let (_, found) = state.shard_sets().next()?;
-        state.shards().find_map(|(name, shard)| {
+        let (_, found) = state.shards().sets().next()?;
+        state.shard_reader().iter().find_map(|(name, shard)| {
             let key = self.key_of(name);
             let logs: Vec<_> = self
                 .nodes
@@ -259,9 +270,9 @@ impl World {
                     "{name} is on {} disks, {:?}, waits for {:?}, {:?}: {shard:?}, {:?}, {:?}",
                     logs.len(),
                     group.phase,
-                    state.shard_waits_for(name, shard),
-                    state.poll_block(group),
-                    state.membership(name),
+                    state.shard_reader().shard_waits_for(name, shard),
+                    state.group_reader().poll_block(group),
+                    state.shard_reader().membership(name),
                     found.spec
                 )
             })

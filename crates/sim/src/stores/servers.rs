@@ -90,12 +90,17 @@ impl World {
     /// Counts what a new leader of the servers takes over.
     fn count_interrupted(&mut self) {
         let state = self.cluster.state().clone();
-        if state.groups().any(|group| group.phase == Phase::Polling) {
+        if state
+            .groups()
+            .iter()
+            .any(|group| group.phase == Phase::Polling)
+        {
             self.count("new leading servers during a poll");
         }
         let mut memberships = state
-            .shards()
-            .filter_map(|(name, _)| state.membership(name));
+            .shard_reader()
+            .iter()
+            .filter_map(|(name, _)| state.shard_reader().membership(name));
         if memberships.any(|membership| membership.change.is_some()) {
             self.count("new leading servers during a change of a replica set");
         }
@@ -103,11 +108,11 @@ impl World {
 
     fn count_changes(&mut self, before: &State) {
         let state = self.cluster.state().clone();
-        for (name, shard) in state.shards() {
+        for (name, shard) in state.shard_reader().iter() {
             let (Some(old), Some(was), Some(is)) = (
-                before.shard(name),
-                before.membership(name),
-                state.membership(name),
+                before.shard_reader().shard(name),
+                before.shard_reader().membership(name),
+                state.shard_reader().membership(name),
             ) else {
                 continue;
             };
@@ -124,17 +129,20 @@ impl World {
 
     /// A set must not come to depend on followers that were dead before it was proposed.
     fn check_new_sets(&self, before: &State) -> Verdict {
-        for (name, _) in before.shards() {
+        for (name, _) in before.shard_reader().iter() {
             let (Some(was), Some(is)) = (
-                before.membership(name),
-                self.cluster.state().membership(name),
+                before.shard_reader().membership(name),
+                self.cluster.state().shard_reader().membership(name),
             ) else {
                 continue;
             };
             let Some((SetChange::Members(next), since)) = &was.change else {
                 continue;
             };
-            let leader = before.route(name).and_then(|it| Some(it.leader?.node));
+            let leader = before
+                .shard_reader()
+                .route(name)
+                .and_then(|it| Some(it.leader?.node));
             let live = self.nodes.iter().filter(|it| {
                 next.member_on(&it.name).is_some()
                     && Some(&it.name) != leader.as_ref()
@@ -155,9 +163,16 @@ impl World {
     /// Looks on the disks of each shard that has given slots away, for their keys in the new shard.
     fn check_moved_slots(&self, before: &State) -> Verdict {
         let state = self.cluster.state();
-        for (name, old) in before.shards().filter(|(it, _)| before.route(it).is_some()) {
+        for (name, old) in before
+            .shard_reader()
+            .iter()
+            .filter(|(it, _)| before.shard_reader().route(it).is_some())
+        {
             let last = old.slots.to - 1;
-            let mut routes = state.shards().filter_map(|(it, _)| state.route(it));
+            let mut routes = state
+                .shard_reader()
+                .iter()
+                .filter_map(|(it, _)| state.shard_reader().route(it));
             let heir = routes.find(|it| it.slots.contains(last) && it.shard != *name);
             let Some(heir) = heir else {
                 continue;
@@ -193,7 +208,7 @@ impl World {
 
     fn invent(&mut self) -> Option<Command> {
         use quorate_coord::ReplicaStep::{Load, Remove, Retire};
-        let shards: Vec<_> = self.cluster.state().shards().collect();
+        let shards: Vec<_> = self.cluster.state().shard_reader().iter().collect();
         let (name, found) = *self.random.choice(&shards)?;
         let (shard, other) = (name.clone(), self.random.choice(&shards)?.0.clone());
         let node = self.random.choice(&self.nodes)?.name.clone();

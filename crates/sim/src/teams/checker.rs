@@ -49,7 +49,7 @@ impl Checker {
         self.check_roles(states)?;
         self.check_tenures(made, states)?;
         self.check_nodes(made, states)?;
-        self.may_drain &= states.1.operations().any(|it| !it.1.is_over);
+        self.may_drain &= states.1.operations().iter().any(|it| !it.1.is_over);
         Ok(())
     }
 
@@ -155,14 +155,19 @@ impl Checker {
     }
 
     fn check_roles(&mut self, (before, after): States<'_>) -> Finding {
-        for group in after.groups().filter(|it| it.phase != Phase::Revoking) {
+        for group in after
+            .groups()
+            .iter()
+            .filter(|it| it.phase != Phase::Revoking)
+        {
             group.holder().map_or(Ok(()), |it| {
                 self.check_role(it, "leads", group.key.name.as_str())
             })?;
         }
-        for (name, shard) in after.shards() {
+        for (name, shard) in after.shard_reader().iter() {
             let had = |node| {
                 before
+                    .shard_reader()
                     .shard(name)
                     .is_some_and(|it| it.replicas.iter().any(|it| it.node == node))
             };
@@ -172,8 +177,9 @@ impl Checker {
                 self.count("replicas placed");
             }
         }
-        for (_, agent) in after.agents() {
+        for (_, agent) in after.agents().present() {
             for group in after
+                .operations()
                 .orders_for(agent.session)
                 .into_iter()
                 .flat_map(|it| it.arguments)
@@ -207,7 +213,11 @@ impl Checker {
     }
 
     fn check_tenures(&mut self, made: Option<Made>, (before, after): States<'_>) -> Finding {
-        for group in after.groups().filter(|it| it.phase == Phase::Revoking) {
+        for group in after
+            .groups()
+            .iter()
+            .filter(|it| it.phase == Phase::Revoking)
+        {
             let name = &group.key.name;
             let is_overdue = made.is_none() && self.revoking.contains(name);
             if is_overdue
@@ -244,7 +254,8 @@ impl Checker {
             .filter(|it| it.revoked)
             .and_then(|it| it.node.as_ref());
         let mut sets = state
-            .shard_hosts()
+            .shards()
+            .hosts()
             .filter(|it| Some(it.0) == node)
             .flat_map(|it| &it.1.sets);
         sets.any(|set| !self.has_role(self.users[&id], set.as_str()))
@@ -252,6 +263,7 @@ impl Checker {
 
     fn check_nodes(&mut self, made: Option<Made>, (before, after): States<'_>) -> Finding {
         for node in after
+            .sessions()
             .nodes()
             .filter(|it| it.admission == NodeAdmission::Draining)
         {
@@ -271,6 +283,7 @@ impl Checker {
         }
         for id in before
             .sessions()
+            .iter()
             .filter(|it| !it.revoked && made.is_some())
             .map(|it| it.key.id)
         {

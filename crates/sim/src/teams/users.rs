@@ -85,7 +85,7 @@ impl World {
 
     fn draw_session(&mut self) -> Option<SessionKey> {
         self.random.choice(Vec::from_iter(
-            self.cluster.state().sessions().map(|it| it.key),
+            self.cluster.state().sessions().iter().map(|it| it.key),
         ))
     }
 
@@ -165,6 +165,7 @@ impl World {
                 .cluster
                 .state()
                 .agents()
+                .present()
                 .all(|it| it.1.session != session.id) =>
             {
                 Command::OfferSteps {
@@ -175,7 +176,12 @@ impl World {
                 }
             }
             2 => {
-                let order = self.cluster.state().orders_for(session.id).pop()?;
+                let order = self
+                    .cluster
+                    .state()
+                    .operations()
+                    .orders_for(session.id)
+                    .pop()?;
                 Command::ReportStep {
                     session,
                     operation: order.operation,
@@ -189,6 +195,7 @@ impl World {
                     .cluster
                     .state()
                     .groups()
+                    .iter()
                     .map(|it| (it.key.name.clone(), ContenderSpec::default()));
                 Command::Contend {
                     session,
@@ -258,7 +265,13 @@ impl World {
 
     /// One at a time. A step's argument tells the checker whose data it touches.
     fn draw_operation(&mut self, group: GroupName) -> Command {
-        if let Some((number, _)) = self.cluster.state().operations().find(|it| !it.1.is_over) {
+        if let Some((number, _)) = self
+            .cluster
+            .state()
+            .operations()
+            .iter()
+            .find(|it| !it.1.is_over)
+        {
             return Command::Operations(OperationCommand::Cancel(number));
         }
         let (arguments, on, after) = match self.random.bool() {

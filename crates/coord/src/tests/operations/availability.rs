@@ -194,6 +194,7 @@ fn step_that_takes_its_agent_down_is_not_ordered_without_end() {
         let (_, record) = store
             .world
             .state
+            .operations()
             .orders_with_records(store.agents[0].id)
             .next()
             .unwrap();
@@ -255,7 +256,7 @@ fn drain_of_a_name_that_never_returns_ends_with_its_session() {
         .apply(Command::AdmitNode { node, admission })
         .unwrap();
     store.world.expire(&[session]);
-    assert_eq!(store.world.state.nodes().count(), NODES.len());
+    assert_eq!(store.world.state.sessions().nodes().count(), NODES.len());
 }
 
 #[test]
@@ -439,6 +440,7 @@ fn step_begins_anew_on_a_node_that_leads_again() {
     store.world.advance(60_000);
     let state = &store.world.state;
     let (order, record) = state
+        .operations()
         .orders_with_records(store.agents[0].id)
         .next()
         .unwrap();
@@ -486,9 +488,9 @@ fn skip_right_after_a_failure_keeps_a_healthy_node_in_the_budget() {
     let number = store.start(once);
     store.world.silent.push(store.nodes[0].id);
     store.fail();
-    assert!(store.world.state.is_unheard(&node("n1")));
+    assert!(store.world.state.nodes().is_unheard(&node("n1")));
     store.steer(number, OperationOrder::Skip(0)).unwrap();
-    let mut operations = store.world.state.operations();
+    let mut operations = store.world.state.operations().iter();
     assert!(operations.all(|(_, it)| it.progress.excluded.is_empty()));
 }
 
@@ -516,13 +518,13 @@ fn restored_operation_can_only_be_cancelled() {
     let mut store = Store::new();
     let number = store.roll();
     let (ttl_ms_longest, drift) = (0, DriftBound::default());
-    let known = store.world.state.ordered_at();
+    let known = store.world.state.operations().ordered_at();
     let state = (store.world.state.clone()).restored(&crate::Restore {
         ttl_ms_longest,
         drift,
     });
     store.world.adopt(state);
-    assert!(store.world.state.ordered_at() > known);
+    assert!(store.world.state.operations().ordered_at() > known);
     for order in [
         OperationOrder::Resume,
         OperationOrder::Retry,
@@ -603,9 +605,16 @@ fn health_that_arrives_late_does_not_replace_newer_health() {
         store.offer_health(2, NodeHealth::Failing("down".into()), seq);
     }
     store.offer_health(2, NodeHealth::Passing, 2);
-    assert!(store.world.state.outage_of(&node(NODES[2])).is_some());
+    assert!(
+        store
+            .world
+            .state
+            .nodes()
+            .outage_of(&node(NODES[2]))
+            .is_some()
+    );
     store.offer_health(2, NodeHealth::Passing, 4);
-    assert_eq!(store.world.state.outage_of(&node(NODES[2])), None);
+    assert_eq!(store.world.state.nodes().outage_of(&node(NODES[2])), None);
 }
 
 #[test]

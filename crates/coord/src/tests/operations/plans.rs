@@ -110,7 +110,11 @@ fn cancelled_undo_says_which_steps_are_left_in_effect() {
         assert!(store.steer(number, OperationOrder::Abort).is_err());
     }
     assert_eq!(store.phases(number), [StepPhase::Skipped; 2]);
-    let said = store.world.state.steps_wait_for(number, Default::default());
+    let said = store
+        .world
+        .state
+        .operation_reader()
+        .steps_wait_for(number, Default::default());
     assert!(said[0].as_ref().unwrap().contains("may not be undone"));
     assert_eq!(said[1], None);
 }

@@ -28,7 +28,13 @@ impl Fleet {
     }
 
     fn nodes_of(&self, shard: &str) -> Vec<&str> {
-        let replicas = &self.world.state.shard(&group(shard)).unwrap().replicas;
+        let replicas = &self
+            .world
+            .state
+            .shard_reader()
+            .shard(&group(shard))
+            .unwrap()
+            .replicas;
         let mut nodes: Vec<_> = replicas.iter().map(|it| it.node.as_str()).collect();
         nodes.sort_unstable();
         nodes
@@ -39,6 +45,7 @@ impl Fleet {
         let from = self
             .world
             .state
+            .shard_reader()
             .shard(&shard)
             .unwrap()
             .wanted()
@@ -252,7 +259,7 @@ fn order_survives_a_plan_that_did_not_see_it_and_a_restart() {
         done(&fleet.world.apply(command));
     }
     fleet.world.state = fleet.world.stored();
-    assert!(fleet.world.state.awaits_placement(&group("s")));
+    assert!(fleet.world.state.shards().awaits_placement(&group("s")));
     fleet.world.plans = true;
     fleet.settle();
     assert_eq!(fleet.hosted(), counts([("a2", 4), ("b1", 4)]));
@@ -337,6 +344,7 @@ fn order_to_delete_outlives_a_replica_that_was_planned_and_dropped_again() {
         let news = fleet
             .world
             .state
+            .shard_reader()
             .shards_for(fleet.sessions["a1"], Revision::ZERO);
         news.unwrap().others.len()
     };

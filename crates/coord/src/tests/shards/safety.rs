@@ -14,6 +14,7 @@ impl Fleet {
         let news = self
             .world
             .state
+            .shard_reader()
             .shards_for(self.sessions[name], Revision::ZERO);
         news.unwrap()
     }
@@ -39,7 +40,12 @@ impl Fleet {
     }
 
     fn phases(&self) -> Vec<ReplicaPhase> {
-        let replicas = self.world.state.shards().flat_map(|(_, it)| &it.replicas);
+        let replicas = self
+            .world
+            .state
+            .shard_reader()
+            .iter()
+            .flat_map(|(_, it)| &it.replicas);
         replicas.map(|it| it.phase).collect()
     }
 
@@ -167,11 +173,12 @@ fn cordoned_node_that_holds_up_a_drain_is_named() {
     done(&fleet.steer(ShardOrder::Drain { node: node("b1") }));
     fleet.settle();
     let state = &fleet.world.state;
-    let (name, shard) = state.shards().next().unwrap();
-    let why = state.shard_waits_for(name, shard).unwrap();
+    let (name, shard) = state.shard_reader().iter().next().unwrap();
+    let why = state.shard_reader().shard_waits_for(name, shard).unwrap();
     assert!(why.contains("\"a1\" is no longer cordoned"), "{why}");
     assert_eq!(
         state
+            .shard_reader()
             .shard_health(state.cluster_time())
             .next()
             .unwrap()
@@ -242,5 +249,12 @@ fn split_skips_a_name_that_another_group_has() {
     fleet.world.create("s/0001", plain());
     let shard = group("s/0000");
     done(&fleet.steer(ShardOrder::Split { shard }));
-    assert!(fleet.world.state.shard(&group("s/0002")).is_some());
+    assert!(
+        fleet
+            .world
+            .state
+            .shard_reader()
+            .shard(&group("s/0002"))
+            .is_some()
+    );
 }

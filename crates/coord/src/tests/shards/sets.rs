@@ -72,7 +72,13 @@ impl Stores {
 
     fn key(&self, shard: &str) -> ShardKey {
         let name = group(shard);
-        let id = self.world.state.membership(&name).unwrap().id;
+        let id = self
+            .world
+            .state
+            .shard_reader()
+            .membership(&name)
+            .unwrap()
+            .id;
         ShardKey { name, id }
     }
 
@@ -118,7 +124,7 @@ impl Stores {
         let mut deletions = 0;
         for _ in 0..rounds {
             for session in self.sessions.values().copied().collect::<Vec<_>>() {
-                for directive in self.world.state.replica_standing(session.id) {
+                for directive in self.world.state.shard_reader().replica_standing(session.id) {
                     match directive {
                         ReplicaDirective::Host(it) => self.obey(session, &it),
                         ReplicaDirective::Delete(shard) => {
@@ -145,7 +151,12 @@ impl Stores {
     }
 
     fn is_giving(&self, shard: &str) -> bool {
-        let membership = self.world.state.membership(&group(shard)).unwrap();
+        let membership = self
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(shard))
+            .unwrap();
         matches!(membership.change, Some((SetChange::Give { .. }, _)))
     }
 
@@ -220,7 +231,12 @@ fn copy_with_a_token_of_another_restore_blocks_the_poll() {
     let mut stores = Stores::new(&["a"], 1);
     stores.depose(LOWER);
     stores.answer(stores.sessions["a"], LOWER, 1 << 40, 1);
-    let blocked = stores.world.state.blocked_groups(&group("s")).unwrap();
+    let blocked = stores
+        .world
+        .state
+        .group_reader()
+        .blocked_groups(&group("s"))
+        .unwrap();
     assert_eq!(blocked[0].block, PollBlock::TokenAhead(node("a")));
     assert_eq!(blocked[0].survivor, None);
 }
@@ -243,7 +259,7 @@ fn merge_waits_quietly_for_followers_and_can_be_called_off() {
         assert!(!stores.world.events.iter().any(is_directive));
     }
     stores.steer(ShardOrder::Split { shard: shard() });
-    let shards = stores.world.state.shards();
+    let shards = stores.world.state.shard_reader().iter();
     let merges: Vec<_> = shards.map(|(_, it)| it.merges_into.is_some()).collect();
     assert_eq!(merges, [false, false]);
 }
@@ -295,7 +311,7 @@ fn split_goes_on_as_long_as_its_leader_reports_progress() {
         }
         stores.gives = true;
         stores.run(4);
-        let routes = [LOWER, UPPER].map(|it| stores.world.state.route(&group(it)));
+        let routes = [LOWER, UPPER].map(|it| stores.world.state.shard_reader().route(&group(it)));
         assert_eq!(routes[1].is_some(), is_reported);
     }
 }
@@ -442,7 +458,13 @@ fn set_that_is_short_of_its_new_size_acknowledges_by_majority() {
         spec,
     });
     stores.run(20);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     assert_eq!((set.members.len(), set.acks), (2, 1));
 }
 
@@ -495,7 +517,12 @@ fn loss_is_not_accepted_while_a_live_member_that_cannot_lead_has_the_data() {
         if !restarts {
             stores.answer(b, LOWER, 1, 40);
         }
-        let blocked = stores.world.state.blocked_groups(&name).unwrap();
+        let blocked = stores
+            .world
+            .state
+            .group_reader()
+            .blocked_groups(&name)
+            .unwrap();
         assert_eq!(
             (&blocked[0].survivor, &blocked[0].awaited),
             (&None, &Some(node("b")))
@@ -532,7 +559,7 @@ fn node_that_missed_a_merge_keeps_its_copy_until_a_rebalance_of_a_served_set() {
         stores.gives = false;
         stores.world.expire(&[away]);
         stores.run(8);
-        assert_eq!(stores.world.state.shard(&group(UPPER)), None);
+        assert_eq!(stores.world.state.shard_reader().shard(&group(UPPER)), None);
         if are_others_lost {
             let others: Vec<_> = std::mem::take(&mut stores.sessions).into_values().collect();
             stores.world.expire(&others);
@@ -565,7 +592,13 @@ fn member_that_restarts_during_its_move_stays_until_its_replacement_has_loaded()
     stores.sessions.remove(name);
     stores.world.expire(&[session]);
     stores.run(20);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     assert!(set.member_on(&node(name)).is_some(), "{set:?}");
 }
 
@@ -585,7 +618,13 @@ fn copies_join_together_if_the_leader_needs_them_all() {
         .iter()
         .for_each(|(name, _)| stores.join(name, Vec::new()));
     stores.run(20);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     let is_live =
         |it: &&quorate_types::Member| stores.sessions.values().any(|key| key.id.0 == it.data.0);
     assert_eq!(
@@ -596,7 +635,7 @@ fn copies_join_together_if_the_leader_needs_them_all() {
 
 impl Stores {
     fn ask_for(&mut self, replicas: u32) {
-        let (_, set) = self.world.state.shard_sets().next().unwrap();
+        let (_, set) = self.world.state.shards().sets().next().unwrap();
         let spec = ShardSpec {
             replicas,
             ..set.spec.clone()
@@ -614,7 +653,13 @@ fn set_that_shrinks_always_has_the_followers_that_a_write_needs() {
     stores.ask_for(1);
     for _ in 0..60 {
         stores.run(1);
-        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let set = &stores
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(LOWER))
+            .unwrap()
+            .set;
         assert!(set.members.len() > set.acks as usize, "{set:?}");
     }
 }
@@ -628,7 +673,11 @@ fn copy_that_is_taken_back_while_it_joins_follows_until_the_change_ends() {
     stores.sessions.remove("a");
     stores.run(20);
     stores.ask_for(1);
-    let directives = stores.world.state.replica_standing(stores.sessions["b"].id);
+    let directives = stores
+        .world
+        .state
+        .shard_reader()
+        .replica_standing(stores.sessions["b"].id);
     let [ReplicaDirective::Host(it)] = &directives[..] else {
         panic!("{directives:?}")
     };
@@ -673,7 +722,13 @@ fn cordon_elsewhere_keeps_a_replaced_copy_but_not_its_vote() {
         stores.join("d", Vec::new());
         stores.steer(ShardOrder::Drain { node: node(old) });
         assert_eq!(stores.run(60), 0);
-        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let set = &stores
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(LOWER))
+            .unwrap()
+            .set;
         assert_eq!((set.members.len(), set.member_on(&node(old))), (3, None));
         done(&stores.world.apply(admit(NodeAdmission::Open)));
         assert_eq!(stores.run(20), 1);
@@ -687,7 +742,12 @@ fn loss_is_not_accepted_while_a_node_opens_the_copy_that_it_brought() {
     stores.world.expire(&[leader, lost]);
     stores.answer(survivor, LOWER, 1, 5);
     stores.join("d", vec![stores.key(LOWER)]);
-    let blocked = stores.world.state.blocked_groups(&group(LOWER)).unwrap();
+    let blocked = stores
+        .world
+        .state
+        .group_reader()
+        .blocked_groups(&group(LOWER))
+        .unwrap();
     assert_eq!(
         (&blocked[0].survivor, &blocked[0].awaited),
         (&None, &Some(node("d")))
@@ -702,6 +762,7 @@ fn set_that_shrinks_ends_on_live_nodes_whichever_followers_fail_halfway() {
         let set = |it: &Stores| {
             it.world
                 .state
+                .shard_reader()
                 .membership(&group(LOWER))
                 .unwrap()
                 .set
@@ -749,7 +810,11 @@ fn node_that_returns_with_an_empty_disk_copies_nothing_out_of_turn() {
     let mut stores = Stores::new(&["a", "b", "c"], 8);
     stores.world.expire(&[stores.sessions["c"]]);
     stores.join("c", Vec::new());
-    let directives = stores.world.state.replica_standing(stores.sessions["c"].id);
+    let directives = stores
+        .world
+        .state
+        .shard_reader()
+        .replica_standing(stores.sessions["c"].id);
     let waits = |it: &&ReplicaDirective| matches!(it, ReplicaDirective::Host(it) if it.role == ReplicaRole::Waiting);
     assert_eq!(directives.iter().filter(waits).count(), 8);
 }
@@ -770,7 +835,13 @@ fn move_does_not_raise_the_acknowledgements_of_a_set_that_cannot_grow() {
     stores.run(20);
     stores.steer(ShardOrder::Drain { node: node("a") });
     stores.run(80);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     assert!(set.member_on(&node("b")).is_some(), "{set:?}");
     assert_eq!((set.members.len(), set.acks), (1, 0));
 }
@@ -782,7 +853,8 @@ fn operation_leaves_a_set_the_copies_that_a_write_needs() {
         let mut spec = stores
             .world
             .state
-            .shard_sets()
+            .shards()
+            .sets()
             .next()
             .unwrap()
             .1
@@ -796,7 +868,14 @@ fn operation_leaves_a_set_the_copies_that_a_write_needs() {
             spec,
         });
         stores.run(20);
-        assert_eq!(stores.world.state.others_needed(&group(LOWER)), needed);
+        assert_eq!(
+            stores
+                .world
+                .state
+                .shard_reader()
+                .others_needed(&group(LOWER)),
+            needed
+        );
     }
 }
 
@@ -807,10 +886,22 @@ fn restarted_node_is_opening_until_it_has_stood_with_each_copy() {
     stores.world.expire(&[old]);
     stores.join("c", Vec::new());
     for shard in [LOWER, UPPER] {
-        assert!(stores.world.state.is_opening_copies(&node("c")));
+        assert!(
+            stores
+                .world
+                .state
+                .shard_reader()
+                .is_opening_copies(&node("c"))
+        );
         stores.stand(stores.sessions["c"], shard, old.id.0);
     }
-    assert!(!stores.world.state.is_opening_copies(&node("c")));
+    assert!(
+        !stores
+            .world
+            .state
+            .shard_reader()
+            .is_opening_copies(&node("c"))
+    );
 }
 
 #[test]
@@ -834,7 +925,13 @@ fn set_keeps_all_its_zones_while_all_its_replicas_move() {
     let mut members = Vec::new();
     for _ in 0..200 {
         stores.run(1);
-        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let set = &stores
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(LOWER))
+            .unwrap()
+            .set;
         members = set.members.iter().map(|it| it.node.to_string()).collect();
         let zones: BTreeSet<_> = members.iter().map(|it| &it[..1]).collect();
         assert_eq!(zones.len(), 3, "{members:?}");
@@ -847,7 +944,13 @@ fn set_keeps_all_its_zones_while_all_its_replicas_move() {
 fn degraded_cluster_repairs_a_set_but_begins_no_other_copy() {
     let mut stores = Stores::new(&["a", "b", "c"], 1);
     let members = |stores: &Stores| {
-        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let set = &stores
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(LOWER))
+            .unwrap()
+            .set;
         String::from_iter(set.members.iter().map(|it| it.node.to_string()))
     };
     let before = members(&stores);
@@ -906,7 +1009,14 @@ fn split_whose_half_nobody_could_lead_is_refused_or_waits() {
     stores.gives = true;
     stores.run(8);
     assert_eq!(
-        stores.world.state.shard(&group(LOWER)).unwrap().slots.to,
+        stores
+            .world
+            .state
+            .shard_reader()
+            .shard(&group(LOWER))
+            .unwrap()
+            .slots
+            .to,
         SLOTS
     );
     admit(&mut stores, "b", NodeAdmission::Open);
@@ -930,6 +1040,7 @@ fn node_that_keeps_crashing_is_short_of_a_replica_and_is_replaced() {
     let short = |stores: &Stores| {
         let state = &stores.world.state;
         state
+            .shard_reader()
             .shard_health(state.cluster_time())
             .next()
             .unwrap()
@@ -942,7 +1053,13 @@ fn node_that_keeps_crashing_is_short_of_a_replica_and_is_replaced() {
     assert_eq!(short(&stores), 1);
     stores.join("d", Vec::new());
     crash(&mut stores, 2);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     assert!(set.member_on(&node("d")).is_some() && set.member_on(&node("c")).is_none());
     assert_eq!(short(&stores), 0);
 }
@@ -965,7 +1082,15 @@ fn split_is_called_off_after_three_tries() {
         );
     }
     stores.run(8);
-    assert!(!stores.is_giving(LOWER) && stores.world.state.shard(&group(UPPER)).is_none());
+    assert!(
+        !stores.is_giving(LOWER)
+            && stores
+                .world
+                .state
+                .shard_reader()
+                .shard(&group(UPPER))
+                .is_none()
+    );
 }
 
 /// Makes forced transfers need the approval of `ada` or `abe`.
@@ -992,7 +1117,7 @@ fn guard_forced_transfers(world: &mut World) {
 #[test]
 fn addition_that_leaves_a_short_set_fewer_replicas_waits() {
     let mut world = Stores::new(&["a1", "b1", "c1", "d1"], 1).world;
-    let mut spec = world.state.shard_spec(&group("s")).unwrap().clone();
+    let mut spec = world.state.shards().spec_of(&group("s")).unwrap().clone();
     spec.replicas = 5;
     let set = group("s");
     let order = ShardOrder::Change { set, spec };
@@ -1049,7 +1174,7 @@ fn removal_that_lowers_the_confirmations_waits_and_lapses_with_a_pause() {
     );
 
     // A change that needs no approval does not end the pause.
-    let mut spec = world.state.shard_spec(&group("s")).unwrap().clone();
+    let mut spec = world.state.shards().spec_of(&group("s")).unwrap().clone();
     spec.group.prefer.push(("zone".into(), "b".into()));
     let set = group("s");
     let order = ShardOrder::Change { set, spec };

@@ -98,7 +98,7 @@ impl Ask {
         let reader = self.api.record_reader(state).await?;
         let kept = reader.first_kept(self.api.record.expired_before(state));
         let mut page = json!(self.search(&reader, kept, before)?);
-        (page["is_on"], page["first_kept"]) = (json!(state.is_recorded()), json!(kept));
+        (page["is_on"], page["first_kept"]) = (json!(state.record().is_recorded()), json!(kept));
         Ok(page)
     }
 }

@@ -44,7 +44,7 @@ impl Ask {
         if self.allow(within).is_ok() {
             return vec![within.to_owned()];
         }
-        let grants = self.version.state.grants().filter(|(user, it)| {
+        let grants = self.version.state.roles().grants().filter(|(user, it)| {
             *user == self.caller.principal.as_str()
                 && it.prefix.starts_with(within)
                 && it.allows(Action::View, Some(&it.prefix))
@@ -69,7 +69,7 @@ impl Ask {
         };
         let all = prefixes
             .iter()
-            .flat_map(|it| state.groups_after(it, after.as_ref()));
+            .flat_map(|it| state.groups().after(it, after.as_ref()));
         let found = with_pauses(all).filter(|it| {
             !(query.troubled && is_led(it.phase))
                 && (query.node.is_empty() || is_of_node(it))
@@ -113,7 +113,7 @@ impl Ask {
 
     pub(super) fn nodes(&self) -> Value {
         let (state, query) = (&self.version.state, &self.query);
-        let found = state.nodes().filter(|it| {
+        let found = state.sessions().nodes().filter(|it| {
             let has_label = || {
                 it.spec
                     .labels

@@ -19,7 +19,7 @@ impl Ask {
         &self,
         is_wanted: impl Fn(&Shard) -> bool,
     ) -> impl Iterator<Item = (&GroupName, &Shard)> {
-        let all = self.version.state.shards();
+        let all = self.version.state.shard_reader().iter();
         BTreeMap::from_iter(
             all.filter(|(name, it)| is_wanted(it) && *name.as_str() > *self.query.after),
         )
@@ -30,6 +30,7 @@ impl Ask {
         let state = &self.version.state;
         self.api.check_overview(&self.caller, state)?;
         let health: BTreeMap<_, _> = state
+            .shard_reader()
             .shard_health(self.version.cluster_time_now())
             .collect();
         let sets = shards::overview(state, &self.caller).0.into_iter();
@@ -54,13 +55,14 @@ impl Ask {
             )
         };
         let spec = &state
-            .shard_sets()
+            .shards()
+            .sets()
             .find(|it| *it.0 == set)
             .ok_or_else(unknown)?
             .1
             .spec;
         let label = spec.spread.as_deref().unwrap_or("zone");
-        let hosts = state.shard_hosts().filter(|it| it.1.sets.contains(&set));
+        let hosts = state.shards().hosts().filter(|it| it.1.sets.contains(&set));
         let hosts = hosts.map(|(node, it)| {
             json!({
                 "node": node, "zone": it.labels.get(label),

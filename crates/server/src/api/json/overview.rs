@@ -74,12 +74,14 @@ impl Ask {
         if self.allow("").is_ok() {
             let unled = Phase::ALL.into_iter().filter(|it| !is_led(*it));
             return (
-                state.group_count(),
-                unled.map(|it| state.group_count_in(it)).sum(),
+                state.groups().count(),
+                unled.map(|it| state.groups().count_in(it)).sum(),
             );
         }
         let prefixes = self.visible_prefixes("");
-        let groups = prefixes.iter().flat_map(|it| state.groups_with_prefix(it));
+        let groups = prefixes
+            .iter()
+            .flat_map(|it| state.groups().with_prefix(it));
         groups.fold((0, 0), |(all, unled), it| {
             (all + 1, unled + usize::from(!is_led(it.phase)))
         })
@@ -132,14 +134,16 @@ impl Ask {
             let session = state.node(node).and_then(|it| it.session);
             session.is_some_and(|it| {
                 state
-                    .groups_contended(it)
+                    .groups()
+                    .contended_by(it)
                     .any(|it| self.allow(it.key.name.as_str()).is_ok())
             })
         };
         let down = state
-            .known_agents()
+            .agents()
+            .known()
             .map(|it| it.0)
-            .filter(|it| state.outage_of(it).is_some() && is_visible(it));
+            .filter(|it| state.nodes().outage_of(it).is_some() && is_visible(it));
         let names = Vec::from_iter(down.take(10).map(|it| it.as_str()));
         let message = format!(
             "these nodes are unhealthy, or lack their agent: {}",
@@ -156,7 +160,7 @@ impl Ask {
             group.is_some_and(|it| it.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL))
                 && shards::may_view_set(state, &self.caller, set)
         };
-        let paused = state.shard_sets().map(|it| it.0).filter(is_paused);
+        let paused = state.shards().sets().map(|it| it.0).filter(is_paused);
         paused.take(10).map(|set| {
             let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");
             Warning::new("database_paused", message)
@@ -179,7 +183,7 @@ impl Ask {
         if operations.is_none() {
             all.extend(self.unhealthy_team_nodes());
         }
-        let draining = self.version.state.nodes().filter(|it| {
+        let draining = self.version.state.sessions().nodes().filter(|it| {
             it.admission == quorate_types::NodeAdmission::Draining && it.load.tenures > 0
         });
         all.extend(draining.take(10).map(|it| {
@@ -206,6 +210,7 @@ impl Ask {
         let ((servers, quorum), (groups, leaderless)) =
             (self.backbone(&status).await, self.group_counts());
         let sets = state
+            .shard_reader()
             .shard_health(now)
             .filter(|it| shards::may_view_set(state, &self.caller, it.0));
         let (short, stuck) = sets.fold((0, 0), |sum, (_, it)| {
@@ -213,10 +218,11 @@ impl Ask {
         });
         let operations = self.allow("").ok().map(|()| OperationHealth::of(state));
         let waiting = state
+            .access()
             .waiting_changes(now)
-            .filter(|it| !state.has_lapsed(it.0, it.1, crate::clock::wall()))
+            .filter(|it| !state.policy().has_lapsed(it.0, it.1, crate::clock::wall()))
             .filter(|(_, it)| it.by == self.caller.principal || self.allow(&it.on).is_ok());
-        let open = state.divergences().filter(|it| {
+        let open = state.divergences().iter().filter(|it| {
             it.tail.state.is_open() && self.allow(it.tail.shard.name.as_str()).is_ok()
         });
         Ok(json!({

@@ -63,8 +63,8 @@ impl Coord {
                 ),
             }
         }
-        if self.allowed.close && self.promise.is_none() && state.session_count() >= 2 {
-            let sessions = state.sessions().map(|session| session.key).collect();
+        if self.allowed.close && self.promise.is_none() && state.sessions().count() >= 2 {
+            let sessions = state.sessions().iter().map(|session| session.key).collect();
             push(
                 out,
                 Command::ExpireSessions {
@@ -347,7 +347,7 @@ impl Coord {
             let session = state.session(id).expect("who takes part lives");
             promise.others_answer || self.is_good(state, session.key)
         };
-        state.groups().any(|group| {
+        state.groups().iter().any(|group| {
             let Some(tenure) = &group.tenure else {
                 return false;
             };
@@ -380,7 +380,7 @@ impl Coord {
             return 0;
         };
         let mut bits = 0;
-        for group in state.groups() {
+        for group in state.groups().iter() {
             let stands = group
                 .contenders
                 .get(&session)

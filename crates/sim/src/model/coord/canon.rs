@@ -92,7 +92,11 @@ pub fn hash_state(state: &State, scale: &Scale, hash: &mut Hash128) {
     let mut canon = Canon {
         hash,
         scale,
-        sessions: state.sessions().map(|session| session.key.id.0).collect(),
+        sessions: state
+            .sessions()
+            .iter()
+            .map(|session| session.key.id.0)
+            .collect(),
         groups: Vec::new(),
         now: state.cluster_time().0,
         rule: Rule::AsIs,
@@ -106,8 +110,12 @@ pub fn hash_state(state: &State, scale: &Scale, hash: &mut Hash128) {
 /// The rank of a session, as in the fingerprint.
 #[must_use]
 pub fn session_rank(state: &State, id: u64) -> u64 {
-    let below = state.sessions().take_while(|s| s.key.id.0 < id).count() as u64;
-    let is_there = state.sessions().any(|s| s.key.id.0 == id);
+    let below = state
+        .sessions()
+        .iter()
+        .take_while(|s| s.key.id.0 < id)
+        .count() as u64;
+    let is_there = state.sessions().iter().any(|s| s.key.id.0 == id);
     2 * below + u64::from(is_there)
 }
 

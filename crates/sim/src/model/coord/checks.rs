@@ -138,6 +138,7 @@ impl Coord {
         let mut phases: Vec<(GroupKey, Phase, TenureNumber)> = world
             .state
             .groups()
+            .iter()
             .map(|group| (group.key.clone(), group.phase, group.number_last))
             .collect();
         let mut ended: BTreeSet<SessionId> = BTreeSet::new();
@@ -451,7 +452,11 @@ impl Coord {
                     _ => Vec::new(),
                 };
                 for id in gone {
-                    let takes_part = applied.state.groups().any(|group| is_part(group, id));
+                    let takes_part = applied
+                        .state
+                        .groups()
+                        .iter()
+                        .any(|group| is_part(group, id));
                     ensure(!takes_part && applied.state.session(id).is_none(), || {
                         format!("{id} ended and takes part")
                     })?;
@@ -484,7 +489,7 @@ impl Coord {
 
     /// Checks that a session that follows its directives arrives exactly at its standing.
     fn check_directives(&self, before: &State, applied: &Applied) -> Checks {
-        for session in applied.state.sessions() {
+        for session in applied.state.sessions().iter() {
             self.tally.count(Checked::Directives);
             let id = session.key.id;
             let mut parts = parts_of(before, id);
@@ -518,7 +523,11 @@ impl Coord {
         ensure(copy.digest() == state.digest(), || {
             "the stored image gives another state".to_owned()
         })?;
-        for (group, ghost) in state.groups().map(|g| (g, self.number_of(&g.key.name))) {
+        for (group, ghost) in state
+            .groups()
+            .iter()
+            .map(|g| (g, self.number_of(&g.key.name)))
+        {
             let ghost = &world.ghosts[ghost];
             ensure(ghost.token <= state.revision().0, || {
                 format!("token {} is of the future", ghost.token)
@@ -557,6 +566,7 @@ impl Coord {
         }
         self.tally.count(Checked::Missed);
         let why = state
+            .group_reader()
             .explain(&group.key.name)
             .ok_or("a group without explanation")?;
         let missed = why.others.iter().find(|other| match &other.excluded {
@@ -584,13 +594,14 @@ impl Coord {
         }
         let others: Vec<_> = state
             .sessions()
+            .iter()
             .map(|session| SessionKey {
                 created: session.key.created.next(),
                 ..session.key
             })
             .collect();
         let expire = |term, sessions| Command::ExpireSessions { term, sessions };
-        let keys: Vec<_> = state.sessions().map(|session| session.key).collect();
+        let keys: Vec<_> = state.sessions().iter().map(|session| session.key).collect();
         let mut commands = vec![
             expire(Term(TERM.0 - 1), keys.clone()),
             expire(Term(TERM.0 + 1), keys),
@@ -599,7 +610,7 @@ impl Coord {
         if let Some(session) = others.first().copied() {
             commands.push(Command::CloseSession { session });
         }
-        for group in state.groups() {
+        for group in state.groups().iter() {
             let Some(current) = group.tenure_key() else {
                 continue;
             };
@@ -739,7 +750,7 @@ fn initiators(world: &World, action: &Action, group: &GroupKey, step: &Step<'_>)
 }
 
 fn parts_of(state: &State, id: SessionId) -> Vec<(TenureId, Part)> {
-    let standing = state.standing(id);
+    let standing = state.group_reader().standing(id);
     let parts = standing.into_iter().flat_map(|standing| standing.parts);
     let mut parts: Vec<_> = parts
         .map(|part| match part.part {

@@ -11,7 +11,13 @@ fn move_does_not_rely_on_a_node_whose_restart_is_ordered() {
         stores.restart(restarted);
         stores.steer(ShardOrder::Drain { node: node("c") });
         stores.run(80);
-        let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+        let set = &stores
+            .world
+            .state
+            .shard_reader()
+            .membership(&group(LOWER))
+            .unwrap()
+            .set;
         let found: BTreeSet<_> = set.members.iter().map(|it| it.node.as_str()).collect();
         assert_eq!(String::from_iter(found), members);
     }
@@ -48,6 +54,7 @@ impl Stores {
         !self
             .world
             .state
+            .operations()
             .orders_for(self.sessions[restarted].id)
             .is_empty()
     }
@@ -85,7 +92,13 @@ fn member_that_its_step_has_wiped_joins_again_before_the_step_ends() {
         },
     );
     stores.run(8);
-    let set = &stores.world.state.membership(&group(LOWER)).unwrap().set;
+    let set = &stores
+        .world
+        .state
+        .shard_reader()
+        .membership(&group(LOWER))
+        .unwrap()
+        .set;
     assert_eq!(set.member_on(&node(name)).unwrap().data, data);
 }
 
@@ -111,7 +124,12 @@ fn move_does_not_rely_on_a_node_whose_restart_is_tried_again() {
     stores.run(20);
     assert!(stores.restart("d"));
     let session = stores.sessions["d"];
-    let order = stores.world.state.orders_for(session.id).remove(0);
+    let order = stores
+        .world
+        .state
+        .operations()
+        .orders_for(session.id)
+        .remove(0);
     done(&stores.world.apply(Command::ReportStep {
         session,
         operation: order.operation,
@@ -121,6 +139,12 @@ fn move_does_not_rely_on_a_node_whose_restart_is_tried_again() {
     }));
     stores.steer(ShardOrder::Drain { node: node("c") });
     stores.run(80);
-    let replicas = &stores.world.state.shard(&group(LOWER)).unwrap().replicas;
+    let replicas = &stores
+        .world
+        .state
+        .shard_reader()
+        .shard(&group(LOWER))
+        .unwrap()
+        .replicas;
     assert!(replicas.iter().any(|it| it.node == node("c")));
 }

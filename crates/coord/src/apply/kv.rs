@@ -9,7 +9,9 @@ use quorate_types::{Cause, Principal, ReplicaId, SessionId};
 
 use crate::command::{AlarmAction, AlarmKind, RequestKey, validate};
 use crate::context::Context;
-use crate::kv::{self, KvCaller, KvError, KvOp, KvStore};
+use crate::kv;
+use crate::kv::compact::SWEPT_MAX;
+use crate::kv::{KvCaller, KvError, KvOp, KvStore};
 use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::spec::{LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN};
@@ -26,8 +28,6 @@ const EXTRA_ANSWER_KEYS_MAX: usize = 500_000;
 /// The size to which puts with `ignore_value` may take the key space. They use no memory, so
 /// without a quota nothing else keeps it within the largest snapshot.
 const KEPT_VALUES_BYTES_MAX: u64 = 7 << 30;
-/// Most changes freed by one `Advance` after a compaction: some milliseconds of work.
-pub(crate) const SWEPT_MAX: usize = 2_000;
 
 pub(crate) type Alarms = OrdMap<(AlarmKind, ReplicaId), ()>;
 
@@ -71,14 +71,15 @@ impl State {
     fn check_lease_owners(&self, caller: &KvCaller, op: &KvOp) -> Result<(), kv::AuthError> {
         match op {
             KvOp::Txn(txn) => (txn.success.iter().chain(&txn.failure))
-                .try_for_each(|it| self.check_lease_owners(caller, it)),
+                .try_for_each(|op| self.check_lease_owners(caller, op)),
             KvOp::Put(put) => {
-                let lease = self.session(SessionId(put.lease.cast_unsigned()));
+                let lease = self.sessions.get(SessionId(put.lease.cast_unsigned()));
                 let owner = lease
-                    .filter(|it| it.node.is_none())
-                    .map(|it| it.principal.as_str());
-                let other = owner.filter(|it| *it != caller.user && self.auth.user(it).is_some());
-                other.map_or(Ok(()), |it| self.auth.check_writer(it, &put.key))
+                    .filter(|lease| lease.node.is_none())
+                    .map(|lease| lease.principal.as_str());
+                let other =
+                    owner.filter(|user| *user != caller.user && self.auth.user(user).is_some());
+                other.map_or(Ok(()), |owner| self.auth.check_writer(owner, &put.key))
             }
             KvOp::Range(_) | KvOp::DeleteRange(_) => Ok(()),
         }
@@ -92,7 +93,7 @@ impl State {
             validate::at_most(Quantity::TxnAnswerKeys, keys, keys_max)?;
         }
         let found = self.kv.size_bytes();
-        if has_put(op, |it| it.ignore_value)
+        if has_put(op, |put| put.ignore_value)
             && found + self.kv.put_bytes(op, 0) as u64 > KEPT_VALUES_BYTES_MAX
         {
             return Err(KvError::NoSpace { found }.into());
@@ -127,7 +128,9 @@ impl State {
         }
         self.auth.check_op(caller, op, &self.kv.lease_lookup())?;
         kv::check(op, TXN_OPS_MAX)?;
-        if let Some(caller) = caller.filter(|_| self.is_guarded() && self.has(Rule::LeaseOwners)) {
+        if let Some(caller) =
+            caller.filter(|_| self.access.is_guarded() && self.has(Rule::LeaseOwners))
+        {
             self.check_lease_owners(caller, op)?;
         }
         if self.has(Rule::SizeLimits) {
@@ -146,7 +149,7 @@ impl State {
         })
     }
 
-    pub(crate) fn compact_kv(&mut self, caller: Option<&KvCaller>, revision: i64) -> Outcome {
+    pub(super) fn compact_kv(&mut self, caller: Option<&KvCaller>, revision: i64) -> Outcome {
         self.check_open()?;
         self.auth.check_known(caller)?;
         self.kv.compact(revision)?;
@@ -156,7 +159,7 @@ impl State {
     }
 
     /// Frees a part of the compacted history, and leaves the rest for the next `Advance`.
-    pub(crate) fn sweep_kv(&mut self) {
+    pub(super) fn sweep_kv(&mut self) {
         self.kv.sweep(SWEPT_MAX);
     }
 
@@ -165,7 +168,7 @@ impl State {
         self.kv.swept() < self.kv.compacted()
     }
 
-    pub(crate) fn grant_lease(
+    pub(super) fn grant_lease(
         &mut self,
         cx: &mut Context<'_>,
         principal: &Principal,
@@ -181,15 +184,17 @@ impl State {
         if ttl_ms > LEASE_TTL_MS_MAX {
             return Err(KvError::TtlTooLarge.into());
         }
-        if self.session(SessionId(id)).is_some() {
+        if self.sessions.get(SessionId(id)).is_some() {
             return Err(KvError::LeaseExists { lease: id }.into());
         }
         let ttl_ms = ttl_ms.max(LEASE_TTL_MS_MIN);
-        let session = self.file_session(cx, SessionId(id), principal, None, ttl_ms);
+        let session =
+            self.sessions
+                .file_session(self.now(), cx, SessionId(id), principal, None, ttl_ms);
         Ok(Reply::LeaseGranted { session, ttl_ms })
     }
 
-    pub(crate) fn revoke_lease(
+    pub(super) fn revoke_lease(
         &mut self,
         cx: &mut Context<'_>,
         principal: &Principal,
@@ -198,7 +203,7 @@ impl State {
     ) -> Outcome {
         self.check_open()?;
         self.auth.check_lease(caller, id, &self.kv.lease_lookup())?;
-        let Some(session) = self.session(SessionId(id)) else {
+        let Some(session) = self.sessions.get(SessionId(id)) else {
             return Err(KvError::LeaseNotFound { lease: id }.into());
         };
         if let Some(node) = &session.node {
@@ -206,14 +211,14 @@ impl State {
             return Err(KvError::LeaseIsNode { lease: id, node }.into());
         }
         let key = session.key;
-        self.allow_session(principal, key)?;
+        self.nodes().allow_session(principal, key)?;
         self.end_sessions(cx, &[key], Cause::Closed);
         Ok(Reply::LeaseRevoked {
             revision: self.kv.revision(),
         })
     }
 
-    pub(crate) fn set_alarm(
+    pub(super) fn set_alarm(
         &mut self,
         action: AlarmAction,
         member: ReplicaId,
@@ -244,6 +249,6 @@ fn has_put(op: &KvOp, matches: fn(&kv::Put) -> bool) -> bool {
             .success
             .iter()
             .chain(&txn.failure)
-            .any(|it| has_put(it, matches)),
+            .any(|op| has_put(op, matches)),
     }
 }

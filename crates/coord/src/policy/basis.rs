@@ -1,88 +1,38 @@
 //! What a waiting change was asked about. Once that differs, the change lapses, since it would do
 //! something that nobody has asked for.
 
-use quorate_types::{
-    Action, ApprovalRule, ChangeNumber, GroupName, OperationNumber, OperationOrder, Revision,
-    SessionId, ShardOrder, ShardSpec, TenureNumber,
-};
-use serde::{Deserialize, Serialize};
+use quorate_types::{Action, GroupName, SessionId, ShardOrder};
 
-use super::AccessChange;
-use super::approvals::AskedChange;
+use crate::access::AccessChange;
+use crate::access::approvals::{AskedChange, Basis};
 use crate::command::Command;
-use crate::operations::command::OperationCommand;
+use crate::policy::Policy;
 use crate::shards::command::ShardCommand;
-use crate::state::State;
 
-pub(crate) type Bases = std::collections::BTreeMap<ChangeNumber, Basis>;
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Basis {
-    /// Of the group, the session, or a set's first shard.
-    incarnation: Option<Revision>,
-    /// The tenure that a transfer ends.
-    tenure: Option<TenureNumber>,
-    /// The settings that a change of a set replaces.
-    spec: Option<ShardSpec>,
-    /// The rules that a change weakens or ends.
-    rules: Vec<(Action, ApprovalRule)>,
-}
-
-/// What an order steers, if its effect depends on earlier orders: a second `cancel` stops running
-/// commands, and a `merge` calls off a split.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Steered<'a> {
-    Operation(OperationNumber),
-    /// The prefix of a set's shards.
-    Set(&'a str),
-}
-
-impl<'a> Steered<'a> {
-    /// The operation or set whose waiting orders this command makes outdated. Skipping a step or
-    /// excluding a node outdates none.
-    pub(super) fn moved_on_by(command: &'a Command) -> Option<Self> {
-        match command {
-            Command::SteerOperation {
-                order: OperationOrder::Skip(_),
-                ..
-            }
-            | Command::Operations(OperationCommand::Exclude(..)) => None,
-            _ => Self::by(command),
-        }
-    }
-
-    pub(super) fn by(command: &'a Command) -> Option<Self> {
-        match command {
-            Command::SteerOperation { operation, .. }
-            | Command::Operations(
-                OperationCommand::Cancel(operation) | OperationCommand::Exclude(operation, _),
-            ) => Some(Self::Operation(*operation)),
-            Command::SteerShards {
-                order: ShardOrder::Split { shard } | ShardOrder::Merge { shard },
-            } => Some(Self::Set(shard.as_str().rsplit_once('/')?.0)),
-            _ => None,
-        }
-    }
-}
-
-impl State {
-    pub(super) fn basis_of(&self, change: &AskedChange) -> Basis {
+impl Policy<'_> {
+    pub(crate) fn basis_of(&self, change: &AskedChange) -> Basis {
         let AskedChange::Command(command) = change else {
             return Basis::default();
         };
         let of_group = |name: &GroupName| Basis {
-            incarnation: self.group(name).map(|it| it.key.created),
+            incarnation: self.groups.get(name).map(|group| group.key.created),
             ..Basis::default()
         };
         // It has the lowest slots, so no merge ends it.
         let first_shard = |set: &GroupName| GroupName::new(&format!("{set}/0000")).ok();
         let of_set = |set: &GroupName| Basis {
-            spec: self.shard_spec(set).cloned(),
-            ..first_shard(set).map(|it| of_group(&it)).unwrap_or_default()
+            spec: self.shards.spec_of(set).cloned(),
+            ..first_shard(set)
+                .map(|name| of_group(&name))
+                .unwrap_or_default()
         };
         // Clients choose the ids of leases, so another user may get the same one.
         let of_session = |id: SessionId| Basis {
-            incarnation: self.session(id).map(|it| it.key.created),
+            incarnation: self
+                .nodes
+                .sessions
+                .get(id)
+                .map(|session| session.key.created),
             ..Basis::default()
         };
         match &**command {
@@ -93,8 +43,9 @@ impl State {
             }
             Command::Transfer { group, .. } => Basis {
                 tenure: self
-                    .group(group)
-                    .and_then(|it| Some(it.tenure.as_ref()?.number)),
+                    .groups
+                    .get(group)
+                    .and_then(|group| Some(group.tenure.as_ref()?.number)),
                 ..of_group(group)
             },
             Command::SteerShards { order } => match order {
@@ -110,7 +61,7 @@ impl State {
             },
             Command::Shards(ShardCommand::Resize(it)) => {
                 // The pause of a managed database is a setting of its only shard.
-                let shard = first_shard(&it.set).and_then(|it| self.group(&it));
+                let shard = first_shard(&it.set).and_then(|name| self.groups.get(&name));
                 let mut basis = of_set(&it.set);
                 if let Some((spec, shard)) = basis.spec.as_mut().zip(shard) {
                     spec.group.prefer.clone_from(&shard.spec.prefer);
@@ -118,7 +69,7 @@ impl State {
                 basis
             }
             Command::Shards(ShardCommand::AcceptLoss { name, .. })
-                if self.shard_spec(name).is_some() =>
+                if self.shards.spec_of(name).is_some() =>
             {
                 of_set(name)
             }
@@ -130,8 +81,11 @@ impl State {
                 };
                 Basis {
                     rules: self
+                        .nodes
+                        .roles
+                        .access
                         .approval_rules()
-                        .filter(|it| is_concerned(it.0))
+                        .filter(|entry| is_concerned(entry.0))
                         .collect(),
                     ..Basis::default()
                 }

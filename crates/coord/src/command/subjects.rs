@@ -1,17 +1,18 @@
 //! Which commands are recorded, and the groups, nodes and users that each concerns.
 
 use quorate_record::Subject;
-use quorate_types::{GroupName, ShardOrder};
+use quorate_types::{GroupName, OperationNumber, OperationOrder, SessionKey, ShardOrder};
 
 use crate::access::AccessChange;
 use crate::command::{Command, Subcommand};
 use crate::kv::AuthChange;
-use crate::operations::command::subjects_of;
+use crate::operations::command::{OperationCommand, subjects_of};
+use crate::shards::command::ShardCommand;
 
 impl Command {
-    /// What it concerns, if somebody governs by it. Every variant is listed, so that a new one
+    /// What it concerns, if the audit log records it. Every variant is listed, so that a new one
     /// cannot be forgotten.
-    pub(super) fn governs(&self) -> Option<Vec<Subject>> {
+    pub(crate) fn audit_subjects(&self) -> Option<Vec<Subject>> {
         let group = |name: &GroupName| Subject::Group(name.clone());
         match self {
             Self::CreateGroups { groups } => {
@@ -106,6 +107,80 @@ impl AuthChange {
             | Self::GrantRole { user: name, .. }
             | Self::RevokeRole { user: name, .. } => vec![Subject::User(name.clone())],
             _ => Vec::new(),
+        }
+    }
+}
+
+impl Command {
+    /// The user whose roles or password it changes.
+    pub(crate) fn changed_user(&self) -> Option<&str> {
+        match self {
+            Self::Access {
+                change: AccessChange::Grant { user, .. } | AccessChange::Revoke { user, .. },
+            } => Some(user.as_str()),
+            Self::Auth {
+                change:
+                    AuthChange::DeleteUser { name: user }
+                    | AuthChange::ChangePassword { name: user, .. }
+                    | AuthChange::GrantRole { user, .. }
+                    | AuthChange::RevokeRole { user, .. },
+                ..
+            } => Some(user),
+            _ => None,
+        }
+    }
+}
+
+/// The session in whose name a command reports steps or shards.
+pub(crate) fn reporting_session(command: &Command) -> Option<SessionKey> {
+    match command {
+        Command::OfferSteps { session, .. }
+        | Command::ReportStep { session, .. }
+        | Command::HostShards { session, .. }
+        | Command::ShardMerged { session, .. }
+        | Command::Operations(
+            OperationCommand::Offer { session, .. } | OperationCommand::EndStep { session, .. },
+        )
+        | Command::Shards(
+            ShardCommand::HostReplicas { session, .. } | ShardCommand::Report { session, .. },
+        ) => Some(*session),
+        _ => None,
+    }
+}
+
+/// What an order steers, if its effect depends on earlier orders: a second `cancel` stops running
+/// commands, and a `merge` calls off a split.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Steered<'a> {
+    Operation(OperationNumber),
+    /// The prefix of a set's shards.
+    Set(&'a str),
+}
+
+impl<'a> Steered<'a> {
+    /// The operation or set whose waiting orders this command makes outdated. Skipping a step or
+    /// excluding a node outdates none.
+    pub(crate) fn moved_on_by(command: &'a Command) -> Option<Self> {
+        match command {
+            Command::SteerOperation {
+                order: OperationOrder::Skip(_),
+                ..
+            }
+            | Command::Operations(OperationCommand::Exclude(..)) => None,
+            _ => Self::by(command),
+        }
+    }
+
+    pub(crate) fn by(command: &'a Command) -> Option<Self> {
+        match command {
+            Command::SteerOperation { operation, .. }
+            | Command::Operations(
+                OperationCommand::Cancel(operation) | OperationCommand::Exclude(operation, _),
+            ) => Some(Self::Operation(*operation)),
+            Command::SteerShards {
+                order: ShardOrder::Split { shard } | ShardOrder::Merge { shard },
+            } => Some(Self::Set(shard.as_str().rsplit_once('/')?.0)),
+            _ => None,
         }
     }
 }

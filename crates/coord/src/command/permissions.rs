@@ -5,9 +5,6 @@ use quorate_types::{
 };
 
 use crate::command::{Command, Subcommand};
-use crate::level::Rule;
-use crate::shards::command::ShardCommand;
-use crate::state::State;
 
 /// What a command needs of its caller.
 #[derive(Debug)]
@@ -95,59 +92,6 @@ impl Command {
             | Self::RaiseFeatureLevel { .. }
             | Self::MemberKeys { .. }
             | Self::Elected { .. } => Needs::Nothing,
-        }
-    }
-}
-
-/// The longest text with which all names begin; empty if there are none.
-pub(super) fn common_prefix<'a>(names: impl Iterator<Item = &'a str>) -> &'a str {
-    let common = names.reduce(|one, other| {
-        let same = one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b);
-        &one[..one.floor_char_boundary(same.count())]
-    });
-    common.unwrap_or_default()
-}
-
-impl State {
-    /// The prefix of the groups that a name stands for: a group, or else the shards of a set.
-    #[must_use]
-    pub fn scope_of(&self, name: &GroupName) -> String {
-        self.group(name)
-            .map_or_else(|| format!("{name}/"), |_| name.to_string())
-    }
-
-    /// The prefix of the shards that an order may change.
-    pub(super) fn order_scope(&self, order: &ShardOrder) -> String {
-        match order {
-            ShardOrder::Rebalance { set }
-            | ShardOrder::Delete { set }
-            | ShardOrder::Change { set, .. } => format!("{set}/"),
-            ShardOrder::Move { shard, .. }
-            | ShardOrder::Split { shard }
-            | ShardOrder::Merge { shard } => shard
-                .as_str()
-                .trim_end_matches(|it: char| it != '/')
-                .to_owned(),
-            ShardOrder::Drain { node } | ShardOrder::Fill { node } => {
-                let host = self.shard_hosts().filter(|(name, _)| *name == node);
-                let sets: Vec<_> = host
-                    .flat_map(|(_, it)| &it.sets)
-                    .map(|it| format!("{it}/"))
-                    .collect();
-                common_prefix(sets.iter().map(String::as_str)).to_owned()
-            }
-        }
-    }
-
-    /// From level 3 on, a command about shards takes the role `operator` for just this prefix.
-    pub(super) fn shard_scope(&self, command: &Command) -> Option<String> {
-        match command {
-            _ if !self.has(Rule::TeamScopes) => None,
-            Command::CreateShards { set, .. } => Some(format!("{set}/")),
-            Command::SteerShards { order } => Some(self.order_scope(order)),
-            Command::Shards(ShardCommand::AcceptLoss { name, .. }) => Some(self.scope_of(name)),
-            Command::Shards(ShardCommand::Resize(it)) => Some(format!("{}/", it.set)),
-            _ => None,
         }
     }
 }

@@ -6,10 +6,13 @@ use std::collections::BTreeSet;
 
 use quorate_types::SessionId;
 
-use crate::command::{Command, Envelope, Subcommand};
+use crate::access::AccessChange;
+use crate::access::owners::NameCommand;
+use crate::command::{Command, Envelope};
 use crate::kv::effort::{key_effort, sum_up_to};
-use crate::kv::{KvCaller, KvOp};
+use crate::kv::{AuthChange, KvCaller, KvOp};
 use crate::level::Rule;
+use crate::overload::OverloadCommand;
 use crate::state::State;
 
 /// Asking this many roles for a right takes as long as visiting a key.
@@ -21,16 +24,16 @@ impl State {
     #[must_use]
     pub fn effort(&self, envelope: &Envelope, enough: usize) -> usize {
         let now = self.cluster_time.max(envelope.cluster_time);
-        let timers = self.group_deadlines();
+        let timers = self.groups.deadlines();
         let due = timers.take_while(|at| *at <= now).take(enough).count();
-        let is_planned = self.shards_deadline().is_some_and(|at| at <= now);
-        let planned = if is_planned { self.shards().count() } else { 0 };
+        let is_planned = self.shards.shards_deadline().is_some_and(|at| at <= now);
+        let planned = if is_planned { self.shards.count() } else { 0 };
         // At level 2, each change may let any moving shard go on.
         let is_kv = matches!(envelope.command, Command::Kv { .. });
         let moving = if is_kv || self.has(Rule::Planners) {
             0
         } else {
-            self.shards_moving()
+            self.shards.moving_count()
         };
         let due = due.saturating_add(planned).saturating_add(moving);
         due.saturating_add(self.command_effort(&envelope.command, enough))
@@ -57,15 +60,17 @@ impl State {
                 sessions(&mut keys.iter().map(|key| key.id))
             }
             Command::AdmitNode { node, .. } => {
-                let session = self.node(node).and_then(|node| node.session);
+                let session = self.sessions.session_of(node);
                 sessions(&mut session.into_iter())
             }
             // It may look at every group that is held.
-            Command::Rebalance { .. } => self.group_count(),
+            Command::Rebalance { .. } => self.groups.count(),
             Command::StartOperation { plan } => plan.steps().count(),
-            Command::SteerOperation { operation, .. } => self.steering_effort(*operation),
+            Command::SteerOperation { operation, .. } => {
+                self.operations.steering_effort(*operation)
+            }
             Command::CreateShards { count, .. } => *count as usize,
-            Command::SteerShards { .. } => self.shards().take(enough).count(),
+            Command::SteerShards { .. } => self.shards.count().min(enough),
             Command::HostShards { loads, .. } => loads.len(),
             Command::Kv { caller, op } => self.checked_kv_effort(caller.as_ref(), op, enough),
             Command::Auth { change, .. } => {
@@ -76,15 +81,20 @@ impl State {
             }
             Command::Advance => self.kv.sweep_effort(enough),
             Command::Decide { change, .. } => self
+                .access
                 .asked_command(*change)
                 .map_or(1, |command| self.command_effort(command, enough)),
-            Command::Shards(command) => command.effort(self),
-            Command::Operations(command) => command.effort(self),
-            Command::Names(command) => command.effort(self),
-            Command::Overload(command) => command.effort(self),
-            Command::Divergences(command) => command.effort(self),
-            Command::Audit(command) => command.effort(self),
-            Command::OpenSession { .. }
+            Command::Shards(command) => command.effort(&self.shards),
+            Command::Operations(command) => command.effort(self.operation_reader()),
+            Command::Names(NameCommand::Adopt { session }) => 1 + self.groups.seat_size(session.id),
+            Command::Overload(OverloadCommand::TrimOwnKeys { before }) => {
+                1 + self.kv.trim_effort(*before)
+            }
+            Command::Names(_)
+            | Command::Overload(_)
+            | Command::Divergences(_)
+            | Command::Audit(_)
+            | Command::OpenSession { .. }
             | Command::UpdateGroup { .. }
             | Command::DeleteGroup { .. }
             | Command::Transfer { .. }
@@ -105,8 +115,8 @@ impl State {
 
     /// What the end or the revocation of a session changes.
     fn session_effort(&self, id: SessionId, enough: usize) -> usize {
-        1 + self.seat_size(id)
-            + sum_up_to(self.kv.lease_keys(id.0).map(|it| key_effort(it)), enough)
+        1 + self.groups.seat_size(id)
+            + sum_up_to(self.kv.lease_keys(id.0).map(|key| key_effort(key)), enough)
     }
 
     /// An operation's effort plus that of its permission check, which visits its leases' keys.
@@ -123,13 +133,39 @@ impl State {
         }
         sum.saturating_mul(1 + roles / ROLES_PER_KEY)
     }
+
+    /// How many groups and sessions a change of roles may visit.
+    fn enforcing_effort(&self, command: &Command) -> usize {
+        let user = command.changed_user();
+        let keeps_roles = matches!(command, Command::Auth { change, .. }
+            if user.is_none() || matches!(change, AuthChange::ChangePassword { .. }));
+        if keeps_roles {
+            return 1;
+        }
+        let sessions = self
+            .sessions
+            .nodes()
+            .filter_map(|node| self.sessions.get(node.session?));
+        let concerned =
+            sessions.filter(|session| user.is_none_or(|user| session.principal.as_str() == user));
+        let disowned = match command {
+            Command::Access {
+                change: AccessChange::Enable { .. },
+            } => self.sessions.count(),
+            _ => 0,
+        };
+        1 + disowned
+            + concerned
+                .map(|session| self.groups.seat_size(session.key.id))
+                .sum::<usize>()
+    }
 }
 
 fn add_leases(op: &KvOp, leases: &mut BTreeSet<u64>) {
     match op {
-        KvOp::Put(put) => leases.extend(u64::try_from(put.lease).ok().filter(|it| *it != 0)),
+        KvOp::Put(put) => leases.extend(u64::try_from(put.lease).ok().filter(|lease| *lease != 0)),
         KvOp::Txn(txn) => {
-            (txn.success.iter().chain(&txn.failure)).for_each(|it| add_leases(it, leases));
+            (txn.success.iter().chain(&txn.failure)).for_each(|op| add_leases(op, leases));
         }
         KvOp::Range(_) | KvOp::DeleteRange(_) => {}
     }

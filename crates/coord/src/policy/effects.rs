@@ -1,26 +1,20 @@
 //! The approvals that a command needs, by what it would do (docs/guides/access.md#approvals).
 
 use quorate_types::{
-    AccessRole, Action, ApprovalRule, GroupSpec, OperationPlan, OverduePolicy, SessionId,
-    SessionKey, ShardOrder, ShardSpec, StepCondition,
+    AccessRole, Action, ApprovalRule, GroupSpec, OperationPlan, SessionId, ShardOrder, ShardSpec,
+    StepCondition,
 };
 
-use super::AccessChange;
-use super::approvals::{AskedChange, WaitingChange};
-use super::permissions::{Needs, common_prefix};
+use crate::access::AccessChange;
+use crate::access::approvals::{AskedChange, WaitingChange, is_abrupt};
+use crate::command::permissions::Needs;
+use crate::command::subjects::reporting_session;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::level::Rule;
 use crate::operations::command::OperationCommand;
+use crate::policy::Policy;
+use crate::policy::common_prefix;
 use crate::shards::command::ShardCommand;
-use crate::state::State;
-
-/// A holder cannot be expected to hand over in less time.
-const HANDOVER_MS_MIN: u64 = 1_000;
-
-/// Whether every handover would be a forced transfer, once no rule extends its deadline.
-fn is_abrupt(spec: &GroupSpec) -> bool {
-    spec.handover_overdue == OverduePolicy::Revoke && spec.handover_deadline_ms < HANDOVER_MS_MIN
-}
 
 /// A spec without the settings that only choose among eligible nodes. The harmless ones are listed,
 /// because almost any other can cut a tenure or keep a successor out, in some combination.
@@ -43,24 +37,8 @@ fn guarded_part_of_set(spec: &ShardSpec) -> ShardSpec {
 }
 
 fn drains(plan: &OperationPlan) -> bool {
-    plan.steps().any(|it| it.after == StepCondition::Drained)
-}
-
-/// The session in whose name a command reports steps or shards.
-pub(crate) fn reporting_session(command: &Command) -> Option<SessionKey> {
-    match command {
-        Command::OfferSteps { session, .. }
-        | Command::ReportStep { session, .. }
-        | Command::HostShards { session, .. }
-        | Command::ShardMerged { session, .. }
-        | Command::Operations(
-            OperationCommand::Offer { session, .. } | OperationCommand::EndStep { session, .. },
-        )
-        | Command::Shards(
-            ShardCommand::HostReplicas { session, .. } | ShardCommand::Report { session, .. },
-        ) => Some(*session),
-        _ => None,
-    }
+    plan.steps()
+        .any(|step| step.after == StepCondition::Drained)
 }
 
 /// A rule that is met only if both are. Administrators count as every role.
@@ -76,42 +54,35 @@ fn strictest(one: ApprovalRule, other: ApprovalRule) -> ApprovalRule {
     }
 }
 
-impl State {
-    /// How long a holder has for a handover. While forced transfers need approvals, no command may
-    /// get their effect from a short deadline.
-    pub(crate) fn handover_deadline_ms(&self, spec: &GroupSpec) -> u64 {
-        let is_protected = is_abrupt(spec)
-            && self.has(Rule::ApprovalsByEffect)
-            && self.approval_rule(Action::ForcedTransfer).is_some();
-        match is_protected {
-            true => HANDOVER_MS_MIN,
-            false => spec.handover_deadline_ms,
-        }
-    }
-
+impl Policy<'_> {
     /// The first action for which a command needs approvals, the prefix of the groups concerned, and
     /// a rule that covers all its effects.
-    pub(super) fn approvals_for(
+    pub(crate) fn approvals_for(
         &self,
         envelope: &Envelope,
     ) -> Option<(Action, String, ApprovalRule)> {
-        if envelope.request == RequestKey::Internal || self.approval_rules().next().is_none() {
+        if envelope.request == RequestKey::Internal
+            || self.nodes.roles.access.approval_rules().next().is_none()
+        {
             return None;
         }
         let command = &envelope.command;
         let (named, on) = match (command, command.needs()) {
             (Command::Auth { .. }, _) => (Some(Action::ChangeAccess), ""),
             (_, Needs::Right(action, on)) => (Some(action), on),
-            (_, Needs::Session(session)) if self.is_of_another(&envelope.principal, session) => {
+            (_, Needs::Session(session))
+                if self.nodes.is_of_another(&envelope.principal, session) =>
+            {
                 (Some(Action::RevokeSession), "")
             }
-            (_, Needs::Create(groups)) => {
-                (None, common_prefix(groups.iter().map(|it| it.0.as_str())))
-            }
+            (_, Needs::Create(groups)) => (
+                None,
+                common_prefix(groups.iter().map(|entry| entry.0.as_str())),
+            ),
             _ => (None, ""),
         };
         let mut rules = (named.into_iter().chain(self.side_effects(envelope)))
-            .filter_map(|action| Some((action, self.approval_rule(action)?)));
+            .filter_map(|action| Some((action, self.nodes.roles.access.approval_rule(action)?)));
         let (action, first) = rules.next()?;
         let on = self.shard_scope(command).unwrap_or_else(|| on.to_owned());
         Some((
@@ -125,10 +96,15 @@ impl State {
     /// begun when it was asked for.
     #[must_use]
     pub fn current_rule(&self, waiting: &WaitingChange) -> ApprovalRule {
-        let cuts = self.has(Rule::ApprovalsByEffect)
+        let cuts = self.now.has(Rule::ApprovalsByEffect)
             && waiting.action != Action::ForcedTransfer
             && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));
-        let further = self.approval_rule(Action::ForcedTransfer).filter(|_| cuts);
+        let further = self
+            .nodes
+            .roles
+            .access
+            .approval_rule(Action::ForcedTransfer)
+            .filter(|_| cuts);
         ApprovalRule {
             within_ms: waiting.rule.within_ms,
             ..further.into_iter().fold(waiting.rule, strictest)
@@ -139,14 +115,14 @@ impl State {
     fn side_effects(&self, envelope: &Envelope) -> Vec<Action> {
         let only_if = |holds: bool, action: Action| Vec::from_iter(holds.then_some(action));
         match &envelope.command {
-            _ if !self.has(Rule::ApprovalsByEffect) => Vec::new(),
+            _ if !self.now.has(Rule::ApprovalsByEffect) => Vec::new(),
             Command::Access {
                 change: AccessChange::Disable,
             } => Action::approvable().collect(),
             Command::Access {
                 change: AccessChange::Require { action, rule },
             } => {
-                let both = rule.zip(self.approval_rule(*action));
+                let both = rule.zip(self.nodes.roles.access.approval_rule(*action));
                 only_if(
                     both.is_none_or(|(new, old)| strictest(new, old) != new),
                     *action,
@@ -180,12 +156,11 @@ impl State {
 
     fn changes_guarded_settings(&self, command: &Command) -> bool {
         match command {
-            Command::UpdateGroup { group, spec, .. } => {
-                (self.group(group)).is_some_and(|it| guarded_part(&it.spec) != guarded_part(spec))
-            }
+            Command::UpdateGroup { group, spec, .. } => (self.groups.get(group))
+                .is_some_and(|group| guarded_part(&group.spec) != guarded_part(spec)),
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
-            } => (self.shard_spec(set))
+            } => (self.shards.spec_of(set))
                 .is_some_and(|old| guarded_part_of_set(old) != guarded_part_of_set(spec)),
             Command::Shards(ShardCommand::Resize(_)) => true,
             _ => false,
@@ -194,15 +169,15 @@ impl State {
 
     /// Whether the command reports steps or shards for another user's session.
     pub(crate) fn reports_for_another(&self, envelope: &Envelope) -> bool {
-        self.access.is_on
+        self.nodes.roles.access.is_guarded()
             && reporting_session(&envelope.command)
-                .is_some_and(|it| self.is_of_another(&envelope.principal, it))
+                .is_some_and(|key| self.nodes.is_of_another(&envelope.principal, key))
     }
 
     /// Whether the command revokes another user's lease.
     pub(crate) fn ends_foreign_lease(&self, envelope: &Envelope) -> bool {
         matches!(envelope.command, Command::RevokeLease { id, .. }
-            if self.session(SessionId(id)).is_some_and(|it| self.is_of_another(&envelope.principal, it.key)))
+            if self.nodes.sessions.get(SessionId(id)).is_some_and(|session| self.nodes.is_of_another(&envelope.principal, session.key)))
     }
 
     /// Whether a command ends a tenure without a handover, or prepares that.
@@ -217,7 +192,7 @@ impl State {
             } => true,
             // The node may lead, or have the newest data, which a poll then no longer waits for.
             Command::RevokeSession { session } => {
-                (self.session(*session)).is_some_and(|it| it.node.is_some())
+                (self.nodes.sessions.get(*session)).is_some_and(|session| session.node.is_some())
             }
             _ => false,
         }

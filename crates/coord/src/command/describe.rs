@@ -110,25 +110,10 @@ impl Command {
                     replicas: spec.replicas,
                 },
             },
-            Self::Shards(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            Self::Operations(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            Self::Overload(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            Self::Divergences(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            Self::Audit(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            Self::Names(command) => command
-                .audit()
-                .map_or(Message::OtherChange, |(what, _)| what),
-            _ => Message::OtherChange,
+            _ => {
+                let audit = self.subcommand().and_then(Subcommand::audit);
+                audit.map_or(Message::OtherChange, |(what, _)| what)
+            }
         }
     }
 }
