@@ -149,11 +149,13 @@ fn nodes_that_are_pointed_at_another_cluster_delete_nothing() {
             .unwrap()
             .map(|it| it.unwrap().path());
         let logs = files.filter(|it| it.extension().is_some_and(|it| it == "log"));
-        logs.map(|it| (std::fs::read(&it).unwrap(), it))
+        // The node may delete a log between the listing and the read.
+        logs.filter_map(|path| Some((std::fs::read(&path).ok()?, path)))
             .collect::<Vec<_>>()
     };
     let disk = old.cluster.directory().join("a1");
     let before = files(&disk);
+    assert_eq!(before.len(), 4);
     let mut new = Store::start(&["a2", "b1"]);
     let words = ["__demo-store", "a1", "a", disk.to_str().unwrap()];
     new.nodes
