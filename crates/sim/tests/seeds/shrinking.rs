@@ -19,7 +19,8 @@ fn run(case: &Case) -> Option<Violation> {
 
 #[test]
 fn a_failure_is_shrunk_to_fewer_faults_that_still_fail_the_same_checker() {
-    let failures = (0..3_000)
+    // Any start works. From this one the test takes a minute, and from 0 more than six.
+    let failures = (707..3_000)
         .map(|seed| Case::whole(seed, Some(3)))
         .filter(|case| case.setup().plan.len() > 15)
         .filter_map(|case| {
