@@ -128,7 +128,7 @@ impl<'a> Contest<'a> {
     }
 
     pub(super) fn is_polled(&self) -> bool {
-        self.group.is_freshest() || self.has_replica_set
+        self.group.is_polled(self.has_replica_set)
     }
 
     /// A contender's bid, if it qualifies for the purpose.

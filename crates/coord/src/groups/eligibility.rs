@@ -200,7 +200,7 @@ impl<'a> ContenderFacts<'a> {
             Obstacle::MayBeRestarted => health.steps().may_be_restarted,
             Obstacle::Taken => health.steps().is_taken,
             Obstacle::MayBeWiped => {
-                let is_polled = group.is_freshest() || self.replica.is_some();
+                let is_polled = group.is_polled(self.replica.is_some());
                 !is_polled && !health.passes_health && health.steps().is_taken
             }
             Obstacle::NotInReserve => !self.is_in_reserve(),

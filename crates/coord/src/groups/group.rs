@@ -382,6 +382,11 @@ impl GroupBody {
         matches!(self.spec.policy, ElectionPolicy::Freshest { .. })
     }
 
+    /// Whether its leader is chosen by a poll.
+    pub(super) fn is_polled(&self, has_replica_set: bool) -> bool {
+        self.is_freshest() || has_replica_set
+    }
+
     /// The cool-down of a node here; it may be over already.
     #[must_use]
     pub fn cooldown(&self, node: &NodeName) -> Option<&Cooldown> {

@@ -63,8 +63,8 @@ impl Contest<'_> {
         best(bids, &self.group.key.name).map(|(bid, _)| bid)
     }
 
-    /// Whether a replica cools down after it led, or an operator has closed its node. Neither
-    /// is a reason to leave its set without a leader.
+    /// Whether some replica could lead but for its cool-down, or an operator's cordon or drain.
+    /// The shard then polls anyway, because those are no reason to stay without a leader.
     pub(super) fn has_reserve_replica(&self, electorate: Option<&Electorate<'_>>) -> bool {
         let has_members = matches!(electorate, Some(Electorate::Members { .. }));
         let is_reserve = |facts: &ContenderFacts<'_>| {

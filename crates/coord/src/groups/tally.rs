@@ -252,11 +252,6 @@ impl Tally {
 }
 
 impl<'a> GroupReader<'a> {
-    /// Whether a group's leader is chosen by a poll.
-    pub(crate) fn is_polled(&self, group: &Group) -> bool {
-        group.is_freshest() || self.shards.has_replica_set(group.id)
-    }
-
     pub(super) fn tally(&self, group: &Group, is_overdue: bool) -> Tally {
         let full = self
             .groups

@@ -213,7 +213,10 @@ impl GroupWriter<'_> {
         let group = self.groups.by_id(id);
         let tenure = group.tenure.as_ref();
         let is_led = tenure.is_some_and(|tenure| tenure.activated_at.is_some());
-        if !self.now.has(Rule::CountedPolls) || !is_led || !self.reader().is_polled(group) {
+        if !self.now.has(Rule::CountedPolls)
+            || !is_led
+            || !group.is_polled(self.shards.has_replica_set(id))
+        {
             return;
         }
         let nodes = self.reader().contending_nodes(group).cloned();

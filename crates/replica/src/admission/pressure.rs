@@ -47,7 +47,7 @@ impl Pressure {
         self as u64
     }
 
-    /// The index of the highest [reported](Self::REPORTED) level that this one includes.
+    /// Rounds this level down to one of [`REPORTED`](Self::REPORTED), and returns its index there.
     #[must_use]
     pub fn report(self) -> usize {
         (Self::REPORTED.iter().rposition(|level| *level <= self)).unwrap_or(0)
