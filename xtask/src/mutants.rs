@@ -5,27 +5,24 @@
 //! `xtask/mutants/` were made by real systems, or violate a rule that `docs/internals/protocol.md`
 //! justifies by a trace. They are planted in a scratch copy; the work tree is only read.
 
+mod bench;
 mod detect;
 mod journal;
 mod list;
 mod report;
+mod switches;
 mod tree;
 
 use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Instant;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 
 use crate::workspace;
-use detect::{Found, Simulator};
+use bench::Bench;
 use journal::Journal;
-use list::{Detector, Mutant};
-use report::{Outcome, Verdict};
-use tree::{Edited, Tree};
-
-/// Seeds that must pass without a mutant.
-const CLEAN_SEEDS: u64 = 50;
+use list::Mutant;
 
 /// Plants known mistakes in a copy of the code, and reports what catches each.
 ///
@@ -66,7 +63,7 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
     let mutants = list::read(root)?;
     let mut problems = list::problems(&mutants);
     for mutant in &mutants {
-        if let Err(stale) = tree::edited(root, mutant) {
+        if let Err(stale) = tree::edited(|path| workspace::read(&root.join(path)), mutant) {
             problems.push(format!("mutant `{}`: {stale:#}", mutant.name));
         }
     }
@@ -75,16 +72,18 @@ pub(crate) fn problems(root: &Path) -> anyhow::Result<Vec<String>> {
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let root = workspace::root();
-    let mutants = chosen(list::read(&root)?, options)?;
+    let all = list::read(&root)?;
+    let mut mutants = chosen(all.clone(), options)?;
     if options.list {
         report::print_list(&mutants);
         return Ok(());
     }
     let started = Instant::now();
-    let mut bench = Bench::set_up(&root, options)?;
+    let mut bench = Bench::set_up(&root, &all, options)?;
+    // Those of the shared build come first, because they give their verdicts soonest.
+    mutants.sort_by_key(|mutant| bench.needs_own_build(mutant));
     let path = bench.tree.target.with_file_name("caught.jsonl");
-    let conditions = (bench.tree.fingerprint, options.seeds);
-    let mut journal = Journal::open(&path, conditions, options.resume)?;
+    let mut journal = Journal::open(&path, bench.tree.fingerprint, options.resume)?;
     let is_left = |mutant: &&Mutant| journal.outcome_of(mutant).is_none();
     let clean = bench.prove_clean(mutants.iter().filter(is_left))?;
     let mut outcomes = Vec::new();
@@ -92,8 +91,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let outcome = match journal.outcome_of(mutant) {
             Some(outcome) => outcome,
             None => {
-                let mut outcome = bench.plant(mutant)?;
-                bench.prove_innocent(mutant, &mut outcome)?;
+                let outcome = bench.try_mutant(mutant)?;
                 journal.append(mutant, &outcome)?;
                 outcome
             }
@@ -137,141 +135,6 @@ fn chosen(mutants: Vec<Mutant>, options: &Options) -> anyhow::Result<Vec<Mutant>
         bail!("no mutant matches all of `--smoke`, `--only` and `--replay` that are given");
     }
     Ok(chosen)
-}
-
-struct Bench<'a> {
-    tree: Tree,
-    options: &'a Options,
-    /// The unmutated simulator, to check that a seed fails only because of the mutant.
-    clean: PathBuf,
-}
-
-impl<'a> Bench<'a> {
-    fn set_up(root: &Path, options: &'a Options) -> anyhow::Result<Self> {
-        let target =
-            std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from);
-        let scratch = root.join(target).join("mutants");
-        eprintln!("copying to {}", scratch.join("tree").display());
-        let tree = Tree::copy(root, &scratch, options.committed)?;
-        let clean = scratch.join("quorate-sim-clean");
-        Ok(Self {
-            tree,
-            options,
-            clean,
-        })
-    }
-
-    /// Checks that the unmutated code passes, and returns the commands that were run.
-    fn prove_clean<'m>(
-        &mut self,
-        mutants: impl Iterator<Item = &'m Mutant>,
-    ) -> anyhow::Result<Vec<String>> {
-        let mut proven = Vec::new();
-        let mut ways: Vec<_> = mutants
-            .map(|mutant| (mutant.detector, mutant.args.clone()))
-            .collect();
-        ways.sort();
-        ways.dedup();
-        if ways
-            .iter()
-            .any(|(detector, _)| *detector == Detector::Simulator)
-        {
-            eprintln!("building the unmutated simulator");
-            let built = detect::build_simulator(&self.tree)?
-                .map_err(|why| anyhow::anyhow!("the unmutated copy does not build:\n{why}"))?;
-            std::fs::copy(&built, &self.clean)
-                .with_context(|| format!("copy `{}`", built.display()))?;
-        }
-        for (detector, args) in ways {
-            let simulator = Simulator {
-                binary: &self.clean,
-                seeds: 0..CLEAN_SEEDS.min(self.options.seeds),
-                jobs: self.options.jobs.get(),
-                args: &args,
-            };
-            let (command, found) = if detector == Detector::Simulator {
-                eprintln!("unmutated: {}", simulator.shown());
-                (simulator.shown(), Ok(simulator.run()?))
-            } else {
-                let command = detect::command_of(detector, &args);
-                eprintln!("unmutated: {command}");
-                (command, detect::run_other(&self.tree, detector, &args)?)
-            };
-            match found {
-                Ok(Found::Nothing) => proven.push(command),
-                found => bail!("the unmutated copy fails `{command}`: {found:?}"),
-            }
-        }
-        Ok(proven)
-    }
-
-    /// Plants one mutant, and runs its detector.
-    fn plant(&mut self, mutant: &Mutant) -> anyhow::Result<Outcome> {
-        let mut outcome = Outcome {
-            name: mutant.name.clone(),
-            source: mutant.source.clone(),
-            detector: mutant.detector,
-            verdict: Verdict::NotCaught { seeds: 0 },
-            build: Duration::ZERO,
-            ran: Duration::ZERO,
-        };
-        let edited: Vec<Edited> = match tree::edited(&self.tree.root, mutant) {
-            Ok(edited) => edited,
-            Err(stale) => {
-                outcome.verdict = Verdict::Stale(format!("{stale:#}"));
-                return Ok(outcome);
-            }
-        };
-        self.tree.plant(edited)?;
-        let began = Instant::now();
-        let found = match mutant.detector {
-            Detector::Simulator => match detect::build_simulator(&self.tree)? {
-                Err(why) => Err(why),
-                Ok(binary) => {
-                    outcome.build = began.elapsed();
-                    Ok(Simulator {
-                        binary: &binary,
-                        seeds: 0..self.options.seeds,
-                        jobs: self.options.jobs.get(),
-                        args: &mutant.args,
-                    }
-                    .run()?)
-                }
-            },
-            detector => detect::run_other(&self.tree, detector, &mutant.args)?,
-        };
-        outcome.ran = began.elapsed().saturating_sub(outcome.build);
-        outcome.verdict = match found {
-            Err(why) => Verdict::DoesNotBuild(why),
-            Ok(Found::Nothing) => Verdict::NotCaught {
-                seeds: self.options.seeds,
-            },
-            Ok(Found::Failure { by, seed, what }) => Verdict::Caught { by, seed, what },
-            Ok(Found::Endless) => Verdict::Endless,
-        };
-        self.tree.revert()?;
-        Ok(outcome)
-    }
-
-    /// Runs the seed that caught a mutant on the unmutated simulator, where it must pass.
-    fn prove_innocent(&self, mutant: &Mutant, outcome: &mut Outcome) -> anyhow::Result<()> {
-        let Verdict::Caught {
-            seed: Some(seed), ..
-        } = outcome.verdict
-        else {
-            return Ok(());
-        };
-        let simulator = Simulator {
-            binary: &self.clean,
-            seeds: seed..seed + 1,
-            jobs: 1,
-            args: &mutant.args,
-        };
-        if let Found::Failure { by, what, .. } = simulator.run()? {
-            outcome.verdict = Verdict::FailsUnmutated(format!("seed {seed}: {by}: {what}"));
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

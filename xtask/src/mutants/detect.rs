@@ -11,23 +11,11 @@ use anyhow::{Context, bail};
 use serde_json::Value;
 
 use super::list::Detector;
+use super::switches;
 use super::tree::Tree;
 
 /// Time limit of a run, because a mutant may cause an endless loop.
 const PATIENCE: Duration = Duration::from_secs(1_800);
-
-/// The profile of all detectors but the replay, which is too short to repay optimisation.
-const PROFILE: &str = "--profile=mutants";
-
-/// The replay's arguments of cargo.
-const REPLAY: [&str; 6] = [
-    "test",
-    "-p",
-    "quorate-codec",
-    "--test",
-    "replay",
-    "--profile=dev",
-];
 
 /// The result of a run.
 #[derive(Debug, PartialEq, Eq)]
@@ -48,45 +36,41 @@ pub(crate) enum Found {
 /// A result, or the compiler's errors.
 pub(crate) type Built<T> = Result<T, String>;
 
-pub(crate) fn build_simulator(tree: &Tree) -> anyhow::Result<Built<PathBuf>> {
-    Ok(cargo_build(
-        tree,
-        &[
-            "build",
-            "-p",
-            "quorate-sim",
-            "--bin",
-            "quorate-sim",
-            PROFILE,
-        ],
-    )?
-    .map(|()| tree.target.join("mutants/quorate-sim")))
-}
-
-fn cargo(tree: &Tree, arguments: &[&str]) -> Command {
-    let mut command = Command::new("cargo");
-    command
-        .arg("--quiet")
-        .args(arguments)
+/// Builds a detector from the copy, and returns its program.
+pub(crate) fn build(tree: &Tree, detector: Detector) -> anyhow::Result<Built<PathBuf>> {
+    // With the same packages selected, cargo picks the same features and compiles `coord` once.
+    let arguments = match detector {
+        Detector::Simulator => "build -p quorate-sim -p quorate-codec --bin quorate-sim",
+        Detector::Model => "build -p quorate-sim -p quorate-codec --bin quorate-model",
+        Detector::Storage => "test --no-run -p quorate-storage --lib",
+        Detector::Replay => "build -p quorate-sim -p quorate-codec --test replay",
+    };
+    let output = Command::new("cargo")
+        .args(arguments.split(' '))
+        .args(["--quiet", "--profile=test"])
+        .arg("--message-format=json-render-diagnostics")
         .current_dir(&tree.root)
         .env("CARGO_TARGET_DIR", &tree.target)
-        // Only one crate changes at a time. A CI script may have disabled this.
-        .env("CARGO_INCREMENTAL", "1");
-    command
-}
-
-fn cargo_build(tree: &Tree, arguments: &[&str]) -> anyhow::Result<Built<()>> {
-    let output = cargo(tree, arguments)
+        // Few functions change between two builds. A CI script may have disabled this.
+        .env("CARGO_INCREMENTAL", "1")
+        // Mutants leave much code unused, and the warnings would hide an error.
+        .env("RUSTFLAGS", "--allow=warnings")
         .output()
-        .with_context(|| format!("start `cargo {}`", arguments.join(" ")))?;
-    Ok(if output.status.success() {
-        Ok(())
-    } else {
-        Err(String::from_utf8_lossy(&output.stderr).into_owned())
-    })
+        .with_context(|| format!("start `cargo {arguments}`"))?;
+    if !output.status.success() {
+        return Ok(Err(String::from_utf8_lossy(&output.stderr).into_owned()));
+    }
+    let messages = String::from_utf8_lossy(&output.stdout);
+    let program = messages.lines().rev().find_map(|line| {
+        let message: Value = serde_json::from_str(line).ok()?;
+        message["executable"].as_str().map(PathBuf::from)
+    });
+    program
+        .map(Ok)
+        .with_context(|| format!("`cargo {arguments}` built no program"))
 }
 
-/// The command of a detector other than the simulator, for messages.
+/// A detector's command as people would type it.
 pub(crate) fn command_of(detector: Detector, args: &[String]) -> String {
     let program = match detector {
         Detector::Simulator => "quorate-sim",
@@ -100,53 +84,19 @@ pub(crate) fn command_of(detector: Detector, args: &[String]) -> String {
         .join(" ")
 }
 
-pub(crate) fn run_other(
-    tree: &Tree,
-    detector: Detector,
-    args: &[String],
-) -> anyhow::Result<Built<Found>> {
-    match detector {
-        Detector::Simulator => unreachable!("the simulator is run over seeds"),
-        Detector::Model => {
-            let build = [
-                "build",
-                "-p",
-                "quorate-sim",
-                "--bin",
-                "quorate-model",
-                PROFILE,
-            ];
-            if let Err(why) = cargo_build(tree, &build)? {
-                return Ok(Err(why));
-            }
-            let mut command = Command::new(tree.target.join("mutants/quorate-model"));
-            command.args(args);
-            watch(&mut command, violated_invariant).map(Ok)
-        }
-        Detector::Storage => {
-            let test = ["test", "-p", "quorate-storage", "--lib", PROFILE];
-            if let Err(why) = cargo_build(tree, &[&test[..], &["--no-run"]].concat())? {
-                return Ok(Err(why));
-            }
-            watch(&mut cargo(tree, &test), failed_test).map(Ok)
-        }
-        Detector::Replay => {
-            if let Err(why) = cargo_build(tree, &[&REPLAY[..], &["--no-run"]].concat())? {
-                return Ok(Err(why));
-            }
-            watch(cargo(tree, &REPLAY).arg("released_results"), failed_replay).map(Ok)
-        }
-    }
-}
-
-pub(crate) struct Simulator<'a> {
-    pub(crate) binary: &'a Path,
+/// One run of a detector.
+pub(crate) struct Run<'a> {
+    pub(crate) detector: Detector,
+    pub(crate) program: &'a Path,
+    pub(crate) args: &'a [String],
+    /// The number of the mutant to switch on.
+    pub(crate) switch: Option<usize>,
+    /// The simulator's seeds, and how many run at once.
     pub(crate) seeds: Range<u64>,
     pub(crate) jobs: usize,
-    pub(crate) args: &'a [String],
 }
 
-impl Simulator<'_> {
+impl Run<'_> {
     /// The named scenario that runs instead of seeds.
     fn scenario(&self) -> Option<&str> {
         let mut arguments = self.args.iter();
@@ -156,26 +106,38 @@ impl Simulator<'_> {
 
     fn arguments(&self) -> Vec<String> {
         let mut arguments = self.args.to_vec();
-        if self.scenario().is_none() {
-            arguments.push("--seeds".to_owned());
-            arguments.push(format!("{}..{}", self.seeds.start, self.seeds.end));
+        match self.detector {
+            Detector::Simulator => {
+                if self.scenario().is_none() {
+                    arguments.push("--seeds".to_owned());
+                    arguments.push(format!("{}..{}", self.seeds.start, self.seeds.end));
+                }
+                let jobs = self.jobs.to_string();
+                let common = ["--failures-max", "1", "--json", "--jobs", &jobs];
+                arguments.extend(common.map(str::to_owned));
+            }
+            Detector::Replay => arguments.push("released_results".to_owned()),
+            Detector::Model | Detector::Storage => {}
         }
-        let jobs = self.jobs.to_string();
-        arguments.extend(["--failures-max", "1", "--json", "--jobs", &jobs].map(str::to_owned));
         arguments
     }
 
     /// The command for messages.
     pub(crate) fn shown(&self) -> String {
-        format!("quorate-sim {}", self.arguments().join(" "))
+        command_of(self.detector, &self.arguments())
     }
 
     /// Runs until the first failure.
-    pub(crate) fn run(&self) -> anyhow::Result<Found> {
-        let mut command = Command::new(self.binary);
+    pub(crate) fn first_failure(&self) -> anyhow::Result<Found> {
+        let switch = self.switch.map(|number| number.to_string());
+        let mut command = Command::new(self.program);
         command.args(self.arguments());
-        let found = watch(&mut command, |printed| {
-            first_failed_seed(printed).or_else(|| failed_scenario(printed))
+        command.env(switches::VARIABLE, switch.unwrap_or_default());
+        let found = watch(&mut command, |printed| match self.detector {
+            Detector::Simulator => first_failed_seed(printed).or_else(|| failed_scenario(printed)),
+            Detector::Model => violated_invariant(printed),
+            Detector::Storage => failed_test(printed),
+            Detector::Replay => failed_replay(printed),
         })?;
         Ok(match (found, self.scenario()) {
             (Found::Failure { by, seed, what }, Some(name)) => Found::Failure {
@@ -189,7 +151,7 @@ impl Simulator<'_> {
 }
 
 /// Runs a detector for at most [`PATIENCE`], and parses its output.
-fn watch(command: &mut Command, read: fn(&str) -> Option<Found>) -> anyhow::Result<Found> {
+fn watch(command: &mut Command, read: impl Fn(&str) -> Option<Found>) -> anyhow::Result<Found> {
     let program = command.get_program().to_string_lossy().into_owned();
     // The simulator reports panics as violations, so standard error would only repeat them.
     let mut child = command

@@ -26,14 +26,13 @@ struct Caught {
 
 pub(crate) struct Journal {
     file: File,
-    /// The tree's fingerprint, and the largest number of seeds.
-    conditions: (u64, u64),
+    fingerprint: u64,
     earlier: BTreeMap<u64, Caught>,
 }
 
 impl Journal {
-    /// Opens the journal for a run under these conditions. Only `resume` reads earlier results.
-    pub(crate) fn open(path: &Path, conditions: (u64, u64), resume: bool) -> anyhow::Result<Self> {
+    /// Opens the journal for a tree with this fingerprint. Only `resume` reads earlier results.
+    pub(crate) fn open(path: &Path, fingerprint: u64, resume: bool) -> anyhow::Result<Self> {
         let mut options = File::options();
         let opened = options.read(true).append(true).create(true).open(path);
         let mut file = opened.with_context(|| format!("open `{}`", path.display()))?;
@@ -47,7 +46,7 @@ impl Journal {
         let earlier = lines.filter_map(|line| serde_json::from_str::<Caught>(line).ok());
         Ok(Self {
             file,
-            conditions,
+            fingerprint,
             earlier: earlier.map(|caught| (caught.key, caught)).collect(),
         })
     }
@@ -56,7 +55,7 @@ impl Journal {
     fn key(&self, mutant: &Mutant) -> u64 {
         let mut hasher = DefaultHasher::new();
         (
-            self.conditions,
+            self.fingerprint,
             mutant.detector,
             &mutant.args,
             mutant.changes(),
@@ -100,10 +99,10 @@ impl Journal {
 }
 
 #[test]
-fn only_mutants_caught_under_the_same_conditions_are_resumed() {
+fn only_mutants_caught_in_the_same_code_are_resumed() {
     let folder = tempfile::tempdir().unwrap();
-    let open = |conditions, resume| {
-        Journal::open(&folder.path().join("caught.jsonl"), conditions, resume).unwrap()
+    let open = |fingerprint, resume| {
+        Journal::open(&folder.path().join("caught.jsonl"), fingerprint, resume).unwrap()
     };
     let mutants = super::list::read(&crate::workspace::root()).unwrap();
     let caught = Verdict::Caught {
@@ -111,7 +110,7 @@ fn only_mutants_caught_under_the_same_conditions_are_resumed() {
         seed: Some(3),
         what: String::new(),
     };
-    let mut journal = open((1, 50), false);
+    let mut journal = open(1, false);
     for (mutant, verdict) in mutants.iter().zip([caught, Verdict::Endless]) {
         let outcome = Outcome {
             name: mutant.name.clone(),
@@ -123,10 +122,10 @@ fn only_mutants_caught_under_the_same_conditions_are_resumed() {
         };
         journal.append(mutant, &outcome).unwrap();
     }
-    let resumed = open((1, 50), true);
+    let resumed = open(1, true);
     assert!(resumed.outcome_of(&mutants[0]).unwrap().is_caught());
     assert!(resumed.outcome_of(&mutants[1]).is_none());
-    for (conditions, resume) in [((1, 50), false), ((2, 50), true), ((1, 51), true)] {
-        assert!(open(conditions, resume).outcome_of(&mutants[0]).is_none());
+    for (fingerprint, resume) in [(1, false), (2, true)] {
+        assert!(open(fingerprint, resume).outcome_of(&mutants[0]).is_none());
     }
 }

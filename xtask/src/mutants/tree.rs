@@ -1,6 +1,6 @@
 //! The scratch copy of the work tree. Only changed files are written, to save cargo's work.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,19 +13,22 @@ use crate::workspace;
 /// A file before and after a mutant's changes.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Edited {
-    path: String,
-    before: String,
-    after: String,
+    pub(crate) path: String,
+    pub(crate) before: String,
+    pub(crate) after: String,
 }
 
 /// Applies a mutant's changes in memory, and fails if one no longer applies.
-pub(crate) fn edited(root: &Path, mutant: &Mutant) -> anyhow::Result<Vec<Edited>> {
+pub(crate) fn edited(
+    read: impl Fn(&str) -> anyhow::Result<String>,
+    mutant: &Mutant,
+) -> anyhow::Result<Vec<Edited>> {
     let mut edited: Vec<Edited> = Vec::new();
     for change in mutant.changes() {
         let at = match edited.iter().position(|edit| edit.path == change.file) {
             Some(at) => at,
             None => {
-                let before = workspace::read(&root.join(&change.file))?;
+                let before = read(&change.file)?;
                 edited.push(Edited {
                     path: change.file.clone(),
                     after: before.clone(),
@@ -57,15 +60,13 @@ pub(crate) struct Tree {
     pub(crate) target: PathBuf,
     /// A hash of the copied files, without those that cannot affect a detector.
     pub(crate) fingerprint: u64,
-    /// Paths and original texts of the files that are changed now.
-    planted: Vec<(String, String)>,
+    /// The unmutated files, by path.
+    files: BTreeMap<String, Vec<u8>>,
 }
 
 impl Tree {
-    /// Makes the copy equal to the work tree, or to its last commit.
-    pub(crate) fn copy(root: &Path, scratch: &Path, committed: bool) -> anyhow::Result<Self> {
-        let tree = scratch.join("tree");
-        std::fs::create_dir_all(&tree).with_context(|| format!("create `{}`", tree.display()))?;
+    /// Reads the work tree, or its last commit. [`Self::write`] makes the copy.
+    pub(crate) fn read(root: &Path, scratch: &Path, committed: bool) -> anyhow::Result<Self> {
         let arguments: &[&str] = if committed {
             &["ls-tree", "-r", "-z", "--name-only", "HEAD"]
         } else {
@@ -78,7 +79,7 @@ impl Tree {
             ]
         };
         let listed = git(root, arguments)?;
-        let mut names = BTreeSet::new();
+        let mut files = BTreeMap::new();
         let mut hasher = DefaultHasher::new();
         for name in listed
             .split(|byte| *byte == 0)
@@ -98,50 +99,46 @@ impl Tree {
             if !name.starts_with("xtask/mutants/") && !name.ends_with(".md") {
                 (name, &content).hash(&mut hasher);
             }
-            names.insert(tree.join(name));
-            let path = tree.join(name);
-            if std::fs::read(&path).ok().as_ref() != Some(&content) {
+            files.insert(name.to_owned(), content);
+        }
+        Ok(Self {
+            root: scratch.join("tree"),
+            target: scratch.join("target"),
+            fingerprint: hasher.finish(),
+            files,
+        })
+    }
+
+    /// The unmutated text of a file.
+    pub(crate) fn text_of(&self, path: &str) -> anyhow::Result<String> {
+        let content = self.files.get(path);
+        let content = content.with_context(|| format!("stale: there is no file `{path}`"))?;
+        String::from_utf8(content.clone()).with_context(|| format!("read `{path}`"))
+    }
+
+    /// Makes the copy equal to the unmutated files, except for these texts.
+    pub(crate) fn write(&self, mutated: &BTreeMap<String, String>) -> anyhow::Result<()> {
+        for (name, original) in &self.files {
+            let content = mutated.get(name).map_or(&original[..], String::as_bytes);
+            let path = self.root.join(name);
+            if std::fs::read(&path).ok().as_deref() != Some(content) {
                 let folder = path.parent().expect("a file lies in a folder");
                 std::fs::create_dir_all(folder)
-                    .with_context(|| format!("create `{}`", folder.display()))?;
-                write(&path, &content)?;
+                    .and_then(|()| std::fs::write(&path, content))
+                    .with_context(|| format!("write `{}`", path.display()))?;
             }
         }
-        for path in workspace::files(&tree, "")? {
-            if !names.contains(&path) {
+        for path in workspace::files(&self.root, "")? {
+            if !self
+                .files
+                .contains_key(&workspace::shown(&path, &self.root))
+            {
                 std::fs::remove_file(&path)
                     .with_context(|| format!("remove `{}`", path.display()))?;
             }
         }
-        Ok(Self {
-            root: tree,
-            target: scratch.join("target"),
-            fingerprint: hasher.finish(),
-            planted: Vec::new(),
-        })
-    }
-
-    /// Writes a mutant's changes.
-    pub(crate) fn plant(&mut self, edited: Vec<Edited>) -> anyhow::Result<()> {
-        assert!(self.planted.is_empty(), "two mutants at once");
-        for edit in edited {
-            write(&self.root.join(&edit.path), edit.after.as_bytes())?;
-            self.planted.push((edit.path, edit.before));
-        }
         Ok(())
     }
-
-    /// Restores the original files.
-    pub(crate) fn revert(&mut self) -> anyhow::Result<()> {
-        for (path, original) in std::mem::take(&mut self.planted) {
-            write(&self.root.join(path), original.as_bytes())?;
-        }
-        Ok(())
-    }
-}
-
-fn write(path: &Path, content: &[u8]) -> anyhow::Result<()> {
-    std::fs::write(path, content).with_context(|| format!("write `{}`", path.display()))
 }
 
 fn git(root: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
