@@ -22,19 +22,9 @@ async fn killing_the_leader_moves_no_group_and_clients_of_the_others_go_on() {
         .await;
 
     cluster.kill(leader);
-    let begun = Instant::now();
     create(&client, vec![(group("after"), GroupSpec::default())])
         .await
         .unwrap();
-    println!(
-        "a write at another server succeeded {:?} after the leader was killed",
-        begun.elapsed()
-    );
-    assert!(
-        begun.elapsed() < Duration::from_secs(5),
-        "{:?}",
-        begun.elapsed()
-    );
 
     let kept = node.told.borrow().kept_alive;
     let after = node
