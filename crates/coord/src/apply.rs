@@ -24,7 +24,7 @@ use crate::event::Event;
 use crate::level::{FEATURE_LEVEL_MAX, Rule};
 use crate::operations::agents::Offer;
 use crate::operations::command::OperationCommand;
-use crate::reply::{Outcome, Rejection, Reply, adapt_outcome, done};
+use crate::reply::{Outcome, Rejection, Reply, adapt_outcome, done, moving};
 use crate::sessions::dedup::Recall;
 use crate::state::State;
 
@@ -206,9 +206,9 @@ impl State {
                 self.operation_writer().keep_admission(node);
                 Ok(admitted)
             }
-            Command::Rebalance { prefix, moves_max } => self
-                .group_writer()
-                .rebalance_command(cx, prefix, *moves_max),
+            Command::Rebalance { prefix, moves_max } => {
+                moving(self.group_writer().rebalance(cx, prefix, *moves_max))
+            }
             Command::ReportFaulty {
                 session,
                 tenure,

@@ -33,6 +33,7 @@ pub(crate) mod tally;
 mod verdict;
 pub(crate) mod voters;
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
@@ -118,20 +119,7 @@ impl GroupStore {
 
     /// The groups whose names start with `prefix`, by name.
     pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Group> {
-        // No name starts with an invalid prefix, unless it is empty. Neither needs a seek.
-        let from = GroupName::new(prefix).ok();
-        let all = from
-            .is_none()
-            .then(|| self.derived.names.iter())
-            .into_iter()
-            .flatten();
-        let ranged = from
-            .map(|from| self.derived.names.range(from..))
-            .into_iter()
-            .flatten();
-        all.chain(ranged)
-            .take_while(move |(name, _)| name.as_str().starts_with(prefix))
-            .map(|(_, id)| self.by_id(*id))
+        self.after(prefix, None)
     }
 
     /// The groups after `after` whose names start with `prefix`, without reading those before.
@@ -140,7 +128,7 @@ impl GroupStore {
         prefix: &'a str,
         after: Option<&'a GroupName>,
     ) -> impl Iterator<Item = &'a Group> {
-        use std::ops::Bound;
+        // No name starts with an invalid prefix, unless it is empty. Neither needs a seek.
         let start = GroupName::new(prefix).ok();
         let bound = match (after, start.as_ref()) {
             (Some(after), Some(start)) if after < start => Bound::Included(start.clone()),
@@ -169,22 +157,30 @@ impl GroupStore {
 
     /// The groups that a session holds: prepares, leads, or is to release. In order of creation.
     pub fn held_by(&self, session: SessionId) -> impl Iterator<Item = &Group> {
-        self.derived
-            .seats
-            .get(&session)
-            .into_iter()
-            .flat_map(|seat| seat.held.iter())
-            .map(|id| self.by_id(id))
+        let held = self.seated(session, |seat| &seat.held);
+        held.map(|id| self.by_id(id))
     }
 
     /// The groups that a session contends for, in order of creation.
     pub fn contended_by(&self, session: SessionId) -> impl Iterator<Item = &Group> {
-        self.derived
-            .seats
-            .get(&session)
-            .into_iter()
-            .flat_map(|seat| seat.contending.iter())
-            .map(|id| self.by_id(id))
+        let contending = self.seated(session, |seat| &seat.contending);
+        contending.map(|id| self.by_id(id))
+    }
+
+    /// The groups in one part of a session's seat.
+    fn seated(
+        &self,
+        session: SessionId,
+        part: fn(&Seat) -> &GroupSet,
+    ) -> impl Iterator<Item = GroupId> {
+        let seat = self.derived.seats.get(&session).into_iter();
+        seat.flat_map(move |seat| part(seat).iter())
+    }
+
+    /// A cheap copy of a session's seat, which can be iterated while its groups change.
+    fn seat_of(&self, session: SessionId) -> Seat {
+        let seat = self.derived.seats.get(&session);
+        seat.cloned().unwrap_or_default()
     }
 
     /// The group with an id that may be out of date.

@@ -140,6 +140,16 @@ impl SessionStore {
         self.nodes.get(name).map(Arc::as_ref)
     }
 
+    /// The node of a live session.
+    pub(crate) fn filed_node(&self, name: &NodeName) -> &Node {
+        self.node(name).expect("a live session's node is filed")
+    }
+
+    /// Whether a node is known, and has this admission.
+    pub(crate) fn has_admission(&self, name: &NodeName, admission: NodeAdmission) -> bool {
+        self.node(name).map(|node| node.admission) == Some(admission)
+    }
+
     /// All nodes, by name.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.values().map(Arc::as_ref)

@@ -43,6 +43,14 @@ impl Candidacy {
     }
 }
 
+pub(super) fn wrong_phase(group: &Group, needed: Message) -> Rejection {
+    Rejection::WrongPhase {
+        group: group.key.name.clone(),
+        phase: group.phase,
+        needed: needed.into(),
+    }
+}
+
 pub(super) fn not_eligible(group: &Group, node: &NodeName, why: Message) -> Rejection {
     Rejection::NotEligible {
         group: group.key.name.clone(),
@@ -55,11 +63,8 @@ pub(super) fn not_eligible(group: &Group, node: &NodeName, why: Message) -> Reje
 pub(super) fn check_labels(group: &Group, node: &Node, now: Now) -> Result<(), Rejection> {
     missing_label(group, node).map_or(Ok(()), |(key, value)| {
         let (key, value) = (now.excerpt(key), now.excerpt(value));
-        Err(not_eligible(
-            group,
-            &node.spec.name,
-            Message::LacksLabel { key, value },
-        ))
+        let why = Message::LacksLabel { key, value };
+        Err(not_eligible(group, &node.spec.name, why))
     })
 }
 
@@ -76,7 +81,7 @@ impl GroupStore {
         }
     }
 
-    /// Like [`find_group`](Self::find_group), but first tries the group created after `last`:
+    /// Like [`find`](Self::find), but first tries the group created after `last`:
     /// long lists mostly name groups in that order.
     fn find_after(&self, last: GroupId, name: &GroupName) -> Result<GroupId, Rejection> {
         match self.try_by_id(GroupId(last.0.saturating_add(1))) {
@@ -236,11 +241,7 @@ impl GroupWriter<'_> {
         candidacy.last = id;
         let Candidacy { key, node, .. } = &*candidacy;
         let group = self.groups.by_id(id);
-        let filed = self
-            .sessions
-            .node(node)
-            .expect("a live session's node is filed");
-        check_labels(group, filed, self.now)?;
+        check_labels(group, self.sessions.filed_node(node), self.now)?;
         let is_contending = group.contenders.contains_key(&key.id);
         if !self
             .shards
@@ -312,21 +313,11 @@ impl GroupWriter<'_> {
         if is_holder && phase != Phase::Preparing {
             self.edit(id, |group| {
                 let from = group.holder_node().cloned();
-                group
-                    .contenders
-                    .get_mut(&key.id)
-                    .expect("the holder stands")
-                    .withdrawing = true;
+                group.set_withdrawing(key.id, true);
                 if matches!(group.phase, Phase::Active | Phase::Draining) {
                     let to = group.pending.take().and_then(|p| p.to);
-                    let kind = PendingKind::Withdrawal;
-                    group.pending = Some(Box::new(Pending {
-                        kind,
-                        to,
-                        from,
-                        since: now,
-                        not_before: now,
-                    }));
+                    let pending = Pending::new(PendingKind::Withdrawal, from, now);
+                    group.pending = Some(Box::new(Pending { to, ..pending }));
                 }
             });
             cx.dirty.insert(id);

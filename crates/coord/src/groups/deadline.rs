@@ -14,12 +14,8 @@ impl GroupWriter<'_> {
     pub(crate) fn fire_deadlines(&mut self, cx: &mut Context<'_>) {
         // Collected first: a deadline set by firing waits for the next entry, even if it is due.
         let now = self.now.time;
-        let due = self
-            .groups
-            .derived
-            .timers
-            .iter()
-            .take_while(|(at, _)| *at <= now);
+        let timers = &self.groups.derived.timers;
+        let due = timers.iter().take_while(|(at, _)| *at <= now);
         let due: Vec<_> = due.take(DEADLINES_FIRED_MAX).map(|(_, id)| *id).collect();
         for id in due {
             self.fire(cx, id);

@@ -15,6 +15,7 @@ use quorate_types::{
 use crate::command::validate;
 use crate::context::Context;
 use crate::event::Event;
+use crate::groups::commands::wrong_phase;
 use crate::groups::group::{Group, GroupBody};
 use crate::groups::rare::RareMap;
 use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
@@ -111,11 +112,7 @@ impl GroupWriter<'_> {
             // The tenure is being revoked already.
             Phase::Revoking => return done(),
             Phase::Vacant | Phase::Polling | Phase::Preparing => {
-                return Err(Rejection::WrongPhase {
-                    group: group.key.name.clone(),
-                    phase: group.phase,
-                    needed: Message::HolderNotActive.into(),
-                });
+                return Err(wrong_phase(group, Message::HolderNotActive));
             }
         }
         let report = FaultReport {
@@ -132,10 +129,7 @@ impl GroupWriter<'_> {
             .collect();
         kept.insert(key.id, report.clone());
         let count = kept.len() as u64;
-        self.edit(id, |group| {
-            let tenure = group.tenure_mut().expect("a led group has a tenure");
-            tenure.reports = kept;
-        });
+        self.edit_tenure(id, |tenure| tenure.reports = kept);
         cx.emit(Event::HolderReported {
             tenure: tenure.clone(),
             report: Box::new(report),
@@ -168,18 +162,11 @@ impl GroupWriter<'_> {
         let id = self.groups.reported(tenure)?;
         let group = self.groups.by_id(id);
         if group.phase == Phase::Revoking {
-            return Err(Rejection::WrongPhase {
-                group: group.key.name.clone(),
-                phase: group.phase,
-                needed: Message::RevocationFinal.into(),
-            });
+            return Err(wrong_phase(group, Message::RevocationFinal));
         }
         let found = group.tenure.as_ref();
         if found.is_some_and(|t| t.reports.contains_key(&key.id)) {
-            self.edit(id, |group| {
-                let tenure = group.tenure_mut().expect("the report is about a tenure");
-                tenure.reports.remove(&key.id);
-            });
+            self.edit_tenure(id, |tenure| tenure.reports.remove(&key.id));
             cx.emit(Event::ReportWithdrawn {
                 tenure: tenure.clone(),
                 session: key,

@@ -11,7 +11,7 @@ use quorate_types::{ClusterTime, GroupName, NodeName, SessionId, stable_hash};
 
 use crate::groups::GroupReader;
 use crate::groups::eligibility::{ContenderFacts, Purpose};
-use crate::groups::group::{Cooldown, Criterion, Group};
+use crate::groups::group::{Cooldown, Criterion, Group, Successor};
 use crate::level::{Now, Rule};
 use crate::nodes::facts::Condition;
 use crate::sessions::Node;
@@ -89,6 +89,14 @@ impl Bid {
         *self.hash.get_or_init(|| hash(group, &self.node))
     }
 
+    pub(super) fn to_successor(&self) -> Successor {
+        Successor {
+            session: self.session,
+            node: self.node.clone(),
+            ready: None,
+        }
+    }
+
     /// Whether an operator's order names this contender.
     pub(super) fn is_ordered(&self) -> bool {
         self.ordered
@@ -159,10 +167,7 @@ impl<'a> Contest<'a> {
     fn rank(&self, facts: &ContenderFacts<'_>, purpose: Purpose) -> Bid {
         let (group, node) = (self.group, facts.node);
         let ordered = matches!(purpose, Purpose::Lead { .. }) && facts.is_ordered();
-        let leaving = group
-            .pending
-            .as_ref()
-            .and_then(|pending| pending.from.as_ref());
+        let leaving = group.pending_from();
         let last = match purpose {
             Purpose::Lead { .. } => {
                 !ordered && (facts.held_last() || leaving == Some(facts.name()))
@@ -258,10 +263,8 @@ impl<'a> Contest<'a> {
     /// The bid of the session that released, even if its node is cordoned, drained or at its
     /// limits. `None` in a group without agents.
     pub(super) fn bid_to_return(&self) -> Option<Bid> {
-        self.bid(
-            self.released_by.filter(|_| self.has_agents)?,
-            Purpose::Return,
-        )
+        let released_by = self.released_by.filter(|_| self.has_agents)?;
+        self.bid(released_by, Purpose::Return)
     }
 
     /// Until when a node that failed to prepare gets no handover, in a group with agents. Its
@@ -297,23 +300,14 @@ pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<Elected> {
     let rank = |bid: &Bid| (bid.condition, !bid.last);
     let highest = bids.iter().map(rank).max()?;
     bids.retain(|bid| rank(bid) == highest);
-    let (winner, _) = bids.iter().enumerate().reduce(|a, b| {
-        if b.1.compare(a.1, group).0.is_gt() {
-            b
-        } else {
-            a
-        }
-    })?;
+    // Ordered with the best first.
+    let winner = (0..bids.len()).min_by(|&a, &b| bids[b].compare(&bids[a], group).0)?;
     let winner = bids.swap_remove(winner);
     // The last criterion that was needed against any other contender.
-    let decided = bids
-        .iter()
-        .map(|other| winner.compare(other, group).1)
-        .max();
-    let decided = if winner.ordered {
-        Some(Criterion::Ordered)
-    } else {
-        decided
+    let needed = bids.iter().map(|other| winner.compare(other, group).1);
+    let decided = match winner.ordered {
+        true => Criterion::Ordered,
+        false => needed.max().unwrap_or(Criterion::Only),
     };
-    Some((winner, decided.unwrap_or(Criterion::Only)))
+    Some((winner, decided))
 }

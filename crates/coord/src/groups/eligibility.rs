@@ -229,8 +229,7 @@ impl<'a> ContenderFacts<'a> {
 
     /// Whether an operator's order names it as the next leader.
     pub(super) fn is_ordered(&self) -> bool {
-        let pending = self.group.pending.as_ref();
-        pending.is_some_and(|pending| pending.to.as_ref() == Some(self.name()))
+        self.group.pending_to() == Some(self.name())
     }
 
     pub(super) fn held_last(&self) -> bool {

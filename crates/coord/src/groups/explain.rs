@@ -146,8 +146,7 @@ impl GroupReader<'_> {
         let others = contest
             .contenders
             .iter()
-            .filter(|facts| Some(facts.session) != group.holder());
-        let others = others
+            .filter(|facts| Some(facts.session) != group.holder())
             .map(|facts| ExplainedContender {
                 session: facts.session,
                 node: facts.name().clone(),

@@ -4,11 +4,12 @@
 //! one; a check adds all of them up again.
 
 use std::collections::BTreeMap;
+use std::ops::{AddAssign, SubAssign};
 use std::sync::Arc;
 
 use quorate_types::{ClusterTime, GroupKey, NodeName, Phase, Position, SessionId};
 
-use crate::groups::group::{Group, GroupBody, PendingKind};
+use crate::groups::group::{Group, GroupBody, PendingKind, Tenure};
 use crate::groups::rare::RareMap;
 use crate::groups::set::GroupSet;
 use crate::groups::{Derived, GroupId, GroupReader, GroupStore, GroupWriter, Seat};
@@ -52,9 +53,7 @@ impl<'a> Footprint<'a> {
             preparing: group.phase == Phase::Preparing,
             draining,
             spreading: draining && group.is_pending(PendingKind::Spread),
-            successor: tenure
-                .and_then(|t| t.successor.as_ref())
-                .map(|s| (s.session, &s.node)),
+            successor: group.successor().map(|next| (next.session, &next.node)),
             successor_prepares: group.is_prepared_for(),
             asked: tenure.map(|t| &t.asked).filter(|asked| !asked.is_empty()),
             wanting: match group.phase {
@@ -74,22 +73,14 @@ enum Sign {
     Minus,
 }
 
-fn bump(sign: Sign, counter: &mut u32) {
-    *counter = match sign {
-        Sign::Plus => *counter + 1,
-        Sign::Minus => counter
-            .checked_sub(1)
-            .expect("a counter holds what was added to it"),
-    };
-}
-
-fn bump_by(sign: Sign, counter: &mut u64, by: u64) {
-    *counter = match sign {
-        Sign::Plus => *counter + by,
-        Sign::Minus => counter
-            .checked_sub(by)
-            .expect("a sum holds what was added to it"),
-    };
+fn bump<T: Ord + AddAssign + SubAssign>(sign: Sign, counter: &mut T, by: T) {
+    match sign {
+        Sign::Plus => *counter += by,
+        Sign::Minus => {
+            assert!(*counter >= by, "a counter holds what was added to it");
+            *counter -= by;
+        }
+    }
 }
 
 /// Whether the node can take one more tenure, and whether it can prepare one more. A group without
@@ -120,13 +111,7 @@ impl GroupStore {
 
     /// Records that a session contends for a group, or no longer does.
     pub(super) fn note_contending(&mut self, session: SessionId, id: GroupId, stands: bool) {
-        self.seat(session, |seat| {
-            if stands {
-                seat.contending.insert(id);
-            } else {
-                seat.contending.remove(id);
-            }
-        });
+        self.seat(session, |seat| seat.contending.set(id, stands));
     }
 }
 
@@ -149,20 +134,25 @@ impl GroupWriter<'_> {
         result.expect("the change was made")
     }
 
+    /// Edits the tenure of a group that has one.
+    pub(super) fn edit_tenure<R>(
+        &mut self,
+        id: GroupId,
+        change: impl FnOnce(&mut Tenure) -> R,
+    ) -> R {
+        self.edit(id, |group| {
+            change(group.tenure_mut().expect("the caller found a tenure"))
+        })
+    }
+
     /// Changes a group, and updates indexes and counters. No other code changes a stored group.
     /// Returns it, and what it was.
     pub(crate) fn change(&mut self, id: GroupId, change: impl FnOnce(&mut GroupBody)) -> Changed {
-        let group = self
-            .groups
-            .by_id
-            .get_mut(id)
-            .expect("an edited group exists");
+        let GroupStore { by_id, alike, .. } = &mut *self.groups;
+        let group = by_id.get_mut(id).expect("an edited group exists");
         let mut body = GroupBody::clone(&group.body);
         change(&mut body);
-        let old = std::mem::replace(
-            &mut Arc::make_mut(group).body,
-            self.groups.alike.share(body),
-        );
+        let old = std::mem::replace(&mut Arc::make_mut(group).body, alike.share(body));
         let group = Arc::clone(group);
         let (before, after) = (Footprint::of(&old), Footprint::of(&group));
         if before != after {
@@ -191,11 +181,8 @@ impl GroupWriter<'_> {
     }
 
     pub(super) fn unfile_group(&mut self, id: GroupId) {
-        let group = self
-            .groups
-            .by_id
-            .remove(id)
-            .expect("a removed group exists");
+        let group = self.groups.by_id.remove(id);
+        let group = group.expect("a removed group exists");
         assert!(
             group.contenders.is_empty(),
             "group {:?} is removed under its contenders",
@@ -209,55 +196,37 @@ impl GroupWriter<'_> {
         let plus = sign == Sign::Plus;
         if let Some((session, node)) = &footprint.held {
             self.sessions.edit_load(node, |load| {
-                bump(sign, &mut load.tenures);
-                bump_by(sign, &mut load.weight, footprint.weight);
+                bump(sign, &mut load.tenures, 1);
+                bump(sign, &mut load.weight, footprint.weight);
                 if footprint.preparing {
-                    bump(sign, &mut load.preparing);
+                    bump(sign, &mut load.preparing, 1);
                 }
                 if footprint.draining {
-                    bump_by(sign, &mut load.outgoing_weight, footprint.weight);
+                    bump(sign, &mut load.outgoing_weight, footprint.weight);
                 }
             });
-            self.groups.seat(*session, |seat| {
-                if plus {
-                    seat.held.insert(id);
-                } else {
-                    seat.held.remove(id);
-                }
-            });
+            self.groups.seat(*session, |seat| seat.held.set(id, plus));
         }
         if let Some((_, node)) = &footprint.successor {
             self.sessions.edit_load(node, |load| {
-                bump(sign, &mut load.incoming);
-                bump_by(sign, &mut load.incoming_weight, footprint.weight);
+                bump(sign, &mut load.incoming, 1);
+                bump(sign, &mut load.incoming_weight, footprint.weight);
                 if footprint.successor_prepares {
-                    bump(sign, &mut load.incoming_preparing);
+                    bump(sign, &mut load.incoming_preparing, 1);
                 }
             });
         }
         let successor = footprint.successor.iter().map(|(session, _)| session);
         for session in successor.chain(footprint.asked.into_iter().flat_map(|asked| asked.keys())) {
-            self.groups.seat(*session, |seat| {
-                if plus {
-                    seat.aside.insert(id);
-                } else {
-                    seat.aside.remove(id);
-                }
-            });
+            self.groups.seat(*session, |seat| seat.aside.set(id, plus));
         }
         let derived = &mut self.groups.derived;
-        let phase = &mut derived.phases[footprint.phase as usize];
-        *phase = if plus { *phase + 1 } else { *phase - 1 };
-        let in_sets = [
-            (&mut derived.wanting, footprint.wanting),
-            (&mut derived.preempting, footprint.preempting),
-        ];
-        for (set, _) in in_sets.into_iter().filter(|(_, is_in)| *is_in) {
-            if plus {
-                set.insert(id);
-            } else {
-                set.remove(id);
-            }
+        bump(sign, &mut derived.phases[footprint.phase as usize], 1);
+        if footprint.wanting {
+            derived.wanting.set(id, plus);
+        }
+        if footprint.preempting {
+            derived.preempting.set(id, plus);
         }
         if let Some(at) = footprint.timer {
             if plus {
@@ -267,11 +236,7 @@ impl GroupWriter<'_> {
             }
         }
         if footprint.spreading {
-            derived.spreading = if plus {
-                derived.spreading + 1
-            } else {
-                derived.spreading - 1
-            };
+            bump(sign, &mut derived.spreading, 1);
         }
     }
 

@@ -71,7 +71,7 @@ pub struct Successor {
 }
 
 /// One contender's leadership, from election to end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tenure {
     /// Its number.
     pub number: TenureNumber,
@@ -109,17 +109,8 @@ impl Tenure {
         Self {
             number,
             token,
-            holder: None,
-            node: None,
-            configuration: Arc::default(),
-            won_by: None,
             granted_at,
-            activated_at: None,
-            deadline: None,
-            asked: RareMap::new(),
-            successor: None,
-            revoked_for: None,
-            reports: RareMap::new(),
+            ..Self::default()
         }
     }
 }
@@ -162,6 +153,19 @@ pub struct Pending {
     pub since: ClusterTime,
     /// When it may be tried again.
     pub not_before: ClusterTime,
+}
+
+impl Pending {
+    /// One that names no successor, and may begin at once.
+    pub(super) fn new(kind: PendingKind, from: Option<NodeName>, now: ClusterTime) -> Self {
+        Self {
+            kind,
+            to: None,
+            from,
+            since: now,
+            not_before: now,
+        }
+    }
 }
 
 /// A node that failed in a group and is not elected there for a while.
@@ -320,6 +324,11 @@ impl GroupBody {
         self.contenders.insert(session, contender);
     }
 
+    pub(super) fn set_withdrawing(&mut self, session: SessionId, withdrawing: bool) {
+        let contender = self.contenders.get_mut(&session);
+        contender.expect("the caller found it").withdrawing = withdrawing;
+    }
+
     /// Makes room for so many more contenders and no others: there may be a million groups.
     fn make_room(&mut self, more: usize) {
         let others = std::mem::take(&mut self.contenders);
@@ -354,6 +363,22 @@ impl GroupBody {
         self.pending
             .as_ref()
             .is_some_and(|pending| pending.kind == kind)
+    }
+
+    /// The node that the pending change of leader is to leave.
+    pub(super) fn pending_from(&self) -> Option<&NodeName> {
+        self.pending.as_ref()?.from.as_ref()
+    }
+
+    /// The node that the pending change of leader names as the next one.
+    pub(super) fn pending_to(&self) -> Option<&NodeName> {
+        self.pending.as_ref()?.to.as_ref()
+    }
+
+    /// Whether its poll has asked a session.
+    pub(super) fn has_asked(&self, session: SessionId) -> bool {
+        let tenure = self.tenure.as_ref();
+        tenure.is_some_and(|tenure| tenure.asked.contains_key(&session))
     }
 
     /// The successor of the draining holder.

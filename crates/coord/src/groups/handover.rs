@@ -7,7 +7,6 @@ use crate::context::Context;
 use crate::groups::elect::Bid;
 use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Criterion, Group, Pending, PendingKind, Successor};
-use crate::groups::rare::RareMap;
 use crate::groups::{GroupId, GroupReader, GroupWriter};
 use crate::level::Rule;
 
@@ -68,19 +67,15 @@ impl GroupWriter<'_> {
         };
         // Reopening a node calls off only the handovers of groups that it holds at that moment.
         // If a poll has elected it since, that handover is still pending.
-        let from = pending
-            .from
-            .as_ref()
-            .and_then(|node| self.sessions.node(node));
+        let is_open = |node| self.sessions.has_admission(node, NodeAdmission::Open);
         if self.now.has(Rule::ReopeningEndsDrain)
             && pending.kind == PendingKind::NodeDrain
-            && from.is_some_and(|node| node.admission == NodeAdmission::Open)
+            && group.pending_from().is_some_and(is_open)
         {
             return self.call_off(cx, id);
         }
         if pending.not_before > now {
-            let wake = Some(pending.not_before);
-            return self.set_wake(id, wake);
+            return self.set_wake(id, Some(pending.not_before));
         }
         if !group.holder_withdraws() && self.reader().poll_would_wait(group) {
             // Check on a timer: health, steps, contenders and time can each end this wait.
@@ -110,8 +105,7 @@ impl GroupWriter<'_> {
             let wake = self.reader().contest(group).cooldown_end();
             self.set_wake(id, wake);
         } else if group.calm_until > now {
-            let wake = Some(group.calm_until);
-            self.set_wake(id, wake);
+            self.set_wake(id, Some(group.calm_until));
         } else if !group.preempting {
             self.edit(id, |group| {
                 group.wake = None;
@@ -130,24 +124,13 @@ impl GroupWriter<'_> {
         let now = self.now.time;
         let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("an active tenure has a holder");
-        let from = tenure.node.clone();
-        let chosen = successor.map(|bid| Successor {
-            session: bid.session,
-            node: bid.node.clone(),
-            ready: None,
-        });
+        let pending = Pending::new(kind, tenure.node.clone(), now);
         let deadline_ms = self.roles.handover_deadline_ms(&self.groups.by_id(id).spec);
         self.transition(cx, id, Phase::Draining, kind.cause(), |group| {
-            group.pending.get_or_insert(Box::new(Pending {
-                kind,
-                to: None,
-                from,
-                since: now,
-                not_before: now,
-            }));
+            group.pending.get_or_insert(Box::new(pending));
             let tenure = group.tenure_mut().expect("an active group has a tenure");
             tenure.deadline = Some(now.plus_ms(deadline_ms));
-            tenure.successor = chosen.map(Box::new);
+            tenure.successor = successor.map(|bid| Box::new(bid.to_successor()));
         });
         let kind = DirectiveKind::Drain {
             deadline_ms,
@@ -170,15 +153,7 @@ impl GroupWriter<'_> {
         }
         match self.reader().contest(group).choose_successor() {
             Some(bid) => {
-                self.replace_successor(
-                    cx,
-                    id,
-                    Some(Successor {
-                        session: bid.session,
-                        node: bid.node,
-                        ready: None,
-                    }),
-                );
+                self.replace_successor(cx, id, Some(bid.to_successor()));
                 self.direct(cx, bid.session, &key, DirectiveKind::CatchUp);
             }
             None if group.holder_withdraws() => self.replace_successor(cx, id, None),
@@ -194,8 +169,7 @@ impl GroupWriter<'_> {
         next: Option<Successor>,
     ) {
         let (_, key) = self.groups.tenure_of(id);
-        let before = self.edit(id, |group| {
-            let tenure = group.tenure_mut().expect("a draining group has a tenure");
+        let before = self.edit_tenure(id, |tenure| {
             std::mem::replace(&mut tenure.successor, next.map(Box::new))
         });
         if let Some(before) = before {
@@ -219,12 +193,9 @@ impl GroupWriter<'_> {
         // It would be ordered again at once.
         let merges = self.shards.merges(id);
         // On a draining node the transfer also serves as the drain's handover, so it is kept.
-        let node = tenure
-            .node
-            .as_ref()
-            .and_then(|node| self.sessions.node(node));
-        let is_drained = self.now.has(Rule::DrainKeepsTransfer)
-            && node.is_some_and(|node| node.admission == NodeAdmission::Draining);
+        let is_draining = |node| self.sessions.has_admission(node, NodeAdmission::Draining);
+        let is_drained =
+            self.now.has(Rule::DrainKeepsTransfer) && tenure.node.as_ref().is_some_and(is_draining);
         self.transition(cx, id, Phase::Active, cause, |group| {
             let pause = retry_pause_ms(&group.spec);
             // No voluntary handover right after a failed attempt, or leadership would oscillate.
@@ -265,17 +236,10 @@ impl GroupWriter<'_> {
     pub(super) fn pause_handover_from(&mut self, id: GroupId, winner: &NodeName) {
         let group = self.groups.by_id(id);
         let until = self.now.time.plus_ms(retry_pause_ms(&group.spec));
-        let from = group
-            .pending
-            .as_ref()
-            .and_then(|pending| pending.from.as_ref());
-        if self.now.has(Rule::PollWinnerKeepsLead) && from == Some(winner) {
+        if self.now.has(Rule::PollWinnerKeepsLead) && group.pending_from() == Some(winner) {
             self.edit(id, |group| {
-                group
-                    .pending
-                    .as_mut()
-                    .expect("it names the winner")
-                    .not_before = until;
+                let pending = group.pending.as_mut().expect("it names the winner");
+                pending.not_before = until;
             });
         }
     }
@@ -335,12 +299,7 @@ impl GroupWriter<'_> {
             Some(_) if contest.is_polled() => return false,
             Some(back) => (back, Criterion::Only, group.spec.readiness),
         };
-        let to = if prepares {
-            Phase::Preparing
-        } else {
-            Phase::Active
-        };
-        self.grant(cx, id, to, Some((&bid, criterion)), RareMap::new());
+        self.grant_to(cx, id, &(bid, criterion), prepares);
         true
     }
 }

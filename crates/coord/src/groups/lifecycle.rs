@@ -16,11 +16,11 @@ use quorate_types::{
 use crate::context::Context;
 use crate::event::{Event, SharedDirective};
 use crate::groups::depose::reports_to_keep;
-use crate::groups::elect::{Bid, best};
+use crate::groups::elect::{Bid, Elected, best};
 use crate::groups::footprint::Changed;
 use crate::groups::group::{
-    COOLDOWNS_MAX, Cooldown, Criterion, Group, GroupBody, HISTORY_MAX, PastTenure, Pending,
-    PendingKind, Tenure,
+    COOLDOWNS_MAX, Cooldown, Criterion, Group, GroupBody, HISTORY_MAX, PastTenure, PendingKind,
+    Tenure,
 };
 use crate::groups::rare::RareMap;
 use crate::groups::shard_facts::GroupNotice;
@@ -172,6 +172,22 @@ impl GroupWriter<'_> {
         }
     }
 
+    /// Begins the tenure of an election's winner.
+    pub(super) fn grant_to(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        (bid, criterion): &Elected,
+        prepares: bool,
+    ) {
+        let to = if prepares {
+            Phase::Preparing
+        } else {
+            Phase::Active
+        };
+        self.grant(cx, id, to, Some((bid, *criterion)), RareMap::new());
+    }
+
     /// Makes the elected contender the leader.
     pub(super) fn enter_active(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
         let now = self.now.time;
@@ -181,9 +197,8 @@ impl GroupWriter<'_> {
 
     pub(super) fn direct_activate(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.groups.by_id(id);
-        let tenure = group.tenure.as_ref().expect("an active group has a tenure");
+        let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("an active tenure has a holder");
-        let key = group.key.tenure(tenure.number);
         let kind = DirectiveKind::Activate {
             token: tenure.token,
             predecessor: group.predecessor,
@@ -197,17 +212,13 @@ impl GroupWriter<'_> {
     }
 
     pub(super) fn direct_prepare(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let now = self.now.time;
         let predecessor = self.groups.by_id(id).predecessor;
         let (tenure, key) = self.groups.tenure_of(id);
         let holder = tenure.holder.expect("a preparing tenure has a holder");
-        let deadline_ms = tenure
-            .deadline
-            .expect("a preparing tenure has a deadline")
-            .ms_since(now);
+        let deadline = tenure.deadline.expect("a preparing tenure has a deadline");
         let kind = DirectiveKind::Prepare {
             token: tenure.token,
-            deadline_ms,
+            deadline_ms: deadline.ms_since(self.now.time),
             predecessor,
         };
         self.direct(cx, holder, &key, kind);
@@ -245,14 +256,13 @@ impl GroupWriter<'_> {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
             if tenure.activated_at.is_some() {
-                if cause == Cause::Released && position.is_some() {
-                    group.required = position;
+                let mut known = group.required;
+                if cause == Cause::Released {
+                    known = position;
+                    if position.is_some() {
+                        group.required = position;
+                    }
                 }
-                let known = if cause == Cause::Released {
-                    position
-                } else {
-                    group.required
-                };
                 group.predecessor = Some(Predecessor {
                     number: tenure.number,
                     outcome: cause,
@@ -272,30 +282,22 @@ impl GroupWriter<'_> {
                     strike(group, node, now, true);
                 }
                 // An order overrides the cool-down, so its node would be elected for ever.
-                let is_named = |pending: &Pending| pending.to.as_ref() == Some(node);
                 if orders_lapse
                     && tenure.activated_at.is_none()
                     && cause != Cause::Ordered
-                    && group.pending.as_deref().is_some_and(is_named)
+                    && group.pending_to() == Some(node)
                 {
                     group.pending = None;
                 }
             }
-            if cause == Cause::Released {
-                group.heir.clone_from(&tenure.successor);
-            } else {
-                group.heir = None;
-            }
+            group.heir = (tenure.successor.clone()).filter(|_| cause == Cause::Released);
             change(group);
         });
         let tenure = ended.old.tenure.as_ref();
         let tenure = tenure.expect("only a tenure can end");
         let asked = tenure.asked.keys().copied();
-        let parts = tenure
-            .holder
-            .into_iter()
-            .chain(tenure.successor.iter().map(|s| s.session))
-            .chain(asked);
+        let successor = ended.old.successor().map(|successor| successor.session);
+        let parts = tenure.holder.into_iter().chain(successor).chain(asked);
         let key = ended.group.key.tenure(tenure.number);
         for session in parts {
             self.direct(cx, session, &key, DirectiveKind::Ended { cause });
@@ -303,11 +305,8 @@ impl GroupWriter<'_> {
         if let Some(holder) = tenure.holder.filter(|_| ended.old.holder_withdraws()) {
             // A leaving replica stays a withdrawn contender until it is removed. Its node does not
             // know of the withdrawal, so it would not contend again if the replica were kept.
-            if !tenure
-                .node
-                .as_ref()
-                .is_some_and(|node| self.shards.is_leaving(self.now, id, node))
-            {
+            let is_leaving = |node| self.shards.is_leaving(self.now, id, node);
+            if !tenure.node.as_ref().is_some_and(is_leaving) {
                 self.drop_contender(id, holder);
             }
             self.edit(id, fulfil_withdrawal);
@@ -375,24 +374,20 @@ impl GroupWriter<'_> {
     }
 
     fn settle_vacant(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let mut group = self.groups.by_id(id);
-        let mut heir = None;
-        if group.heir.is_some() {
-            heir = self.edit(id, |group| group.heir.take());
-            group = self.groups.by_id(id);
-        }
+        let heir = match self.groups.by_id(id).heir {
+            Some(_) => self.edit(id, |group| group.heir.take()),
+            None => None,
+        };
+        let group = self.groups.by_id(id);
         if self.now.time < self.groups.granting_from {
             // A holder from the history that a restore lost may still lead (protocol, section 7).
             let wake = (!group.contenders.is_empty()).then_some(self.groups.granting_from);
-            self.set_wake(id, wake);
-            return;
+            return self.set_wake(id, wake);
         }
         if group.token_last.0 >= self.now.revision_next().0 {
             // A tenure was granted and ended within this revision. The next one needs a higher
             // token, so it waits for the next entry.
-            let now = self.now.time;
-            self.set_wake(id, Some(now));
-            return;
+            return self.set_wake(id, Some(self.now.time));
         }
         if self.reader().awaits_split(group) {
             // Nothing else would look again when a node of the other half ends.
@@ -400,12 +395,10 @@ impl GroupWriter<'_> {
             let wake = (!self.shards.has_replica_set(id)).then_some(again);
             return self.set_wake(id, wake);
         }
-        if let Some(heir) = heir {
-            if self.grant_heir(cx, id, &heir) {
-                return;
-            }
-            group = self.groups.by_id(id);
+        if heir.is_some_and(|heir| self.grant_heir(cx, id, &heir)) {
+            return;
         }
+        let group = self.groups.by_id(id);
         let contest = self.reader().contest(group);
 
         match contest.elect() {
@@ -421,14 +414,7 @@ impl GroupWriter<'_> {
                 self.set_wake(id, wake);
             }
             Some(_) if contest.is_polled() => self.start_poll(cx, id),
-            Some((bid, criterion)) => {
-                let to = if group.spec.readiness {
-                    Phase::Preparing
-                } else {
-                    Phase::Active
-                };
-                self.grant(cx, id, to, Some((&bid, criterion)), RareMap::new());
-            }
+            Some(winner) => self.grant_to(cx, id, &winner, group.spec.readiness),
         }
     }
 
@@ -436,10 +422,7 @@ impl GroupWriter<'_> {
     /// somebody else is eligible. In a group with agents it waits: only a handover checks health.
     fn settle_preparing(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.groups.by_id(id);
-        let is_left = group
-            .pending
-            .as_ref()
-            .is_some_and(|p| p.from.is_some() && p.from == group.holder_node().cloned());
+        let is_left = group.pending_from().is_some() && group.pending_from() == group.holder_node();
         // A tenure granted in this very apply stays: no group is granted twice at one revision.
         if is_left
             && group.token_last.0 < self.now.revision_next().0
@@ -570,10 +553,8 @@ fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTi
     // A deposed node cools down even if nobody else is eligible, and however its tenure then ended.
     // The exception: under the freshest policy it may hold acknowledged data that nobody else has.
     // Then it is polled with the others.
-    let is_complete = group
-        .predecessor
-        .is_some_and(|p| p.outcome == Cause::Released && p.position.is_some());
-    let strict = !is_prepared || is_deposed && (is_complete || !group.is_freshest());
+    let strict =
+        !is_prepared || is_deposed && (group.has_complete_release() || !group.is_freshest());
     if failed || is_deposed {
         strike(group, node, now, strict);
     }
@@ -582,25 +563,20 @@ fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTi
 pub(super) fn strike(group: &mut GroupBody, node: &NodeName, now: ClusterTime, strict: bool) {
     let (base, bound) = (group.spec.cooldown_ms, group.spec.cooldown_max_ms);
     let mut cooldowns = group.cooldowns.to_vec();
-    let at = cooldowns
-        .iter()
-        .position(|c| c.node == *node)
-        .unwrap_or_else(|| {
-            if cooldowns.len() == COOLDOWNS_MAX {
-                let oldest = (0..cooldowns.len())
-                    .min_by_key(|at| cooldowns[*at].until)
-                    .expect("the list is full");
-                cooldowns.remove(oldest);
-            }
-            cooldowns.push(Cooldown {
-                node: node.clone(),
-                failures: 0,
-                until: now,
-                strict,
-            });
-            cooldowns.len() - 1
+    if group.cooldown(node).is_none() {
+        if cooldowns.len() == COOLDOWNS_MAX {
+            let oldest = (0..cooldowns.len()).min_by_key(|at| cooldowns[*at].until);
+            cooldowns.remove(oldest.expect("the list is full"));
+        }
+        cooldowns.push(Cooldown {
+            node: node.clone(),
+            failures: 0,
+            until: now,
+            strict,
         });
-    let cooldown = &mut cooldowns[at];
+    }
+    let cooldown = cooldowns.iter_mut().find(|cooldown| cooldown.node == *node);
+    let cooldown = cooldown.expect("it was there, or added above");
     let doubled = base.saturating_mul(1_u64 << cooldown.failures.min(40));
     cooldown.failures = cooldown.failures.saturating_add(1);
     cooldown.until = now.plus_ms(doubled.min(bound));

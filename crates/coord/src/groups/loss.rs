@@ -6,7 +6,6 @@ use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
 
 use crate::context::Context;
 use crate::groups::elect::{Bid, best};
-use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Criterion, Group};
 use crate::groups::tally::{Answer, Electorate, PollBlock};
 use crate::groups::verdict::Poll;
@@ -30,11 +29,8 @@ pub struct BlockedGroup {
 impl<'a> GroupReader<'a> {
     /// The group with this name, or the shards of the set with this name.
     fn groups_named(&self, name: &GroupName) -> Result<Vec<&'a Group>, Rejection> {
-        let shards = self
-            .shards
-            .shards_of(name)
-            .into_iter()
-            .map(|id| self.groups.by_id(id));
+        let ids = self.shards.shards_of(name);
+        let shards = ids.into_iter().map(|id| self.groups.by_id(id));
         let groups: Vec<_> = shards.chain(self.groups.get(name)).collect();
         match groups.is_empty() {
             true => Err(Rejection::UnknownGroup {
@@ -79,30 +75,18 @@ impl<'a> GroupReader<'a> {
         // A member that lacks a required label follows, but cannot contend.
         // A copy that a node has brought back does not contend until it is open.
         let copies = self.shards.nodes_with_data(group.id);
-        let unheard = members
-            .iter()
-            .map(|member| &member.node)
-            .chain(copies)
-            .find(|node| {
-                let session = self.sessions.of_node(node);
-                session.is_some_and(|session| {
-                    self.nodes.may_take_part(session.key.id, &group.key.name)
-                }) && tally.answers.iter().all(|answer| answer.node != **node)
-            });
-        let is_electable = |answer: &Answer| {
-            poll.contest
-                .bid(answer.session, Purpose::LeadWithOnlyCopy)
-                .is_some()
+        let takes_part = |node| {
+            let session = self.sessions.session_of(node);
+            session.is_some_and(|session| self.nodes.may_take_part(session, &group.key.name))
         };
+        let mut nodes = members.iter().map(|member| &member.node).chain(copies);
+        let unheard = nodes.find(|node| takes_part(node) && !tally.has_answer(node));
+        let is_electable = |answer: &Answer| poll.bid_with_only_copy(answer).is_some();
         let answers = tally.answers.iter();
         let highest = answers.max_by_key(|answer| (answer.full.position, is_electable(answer)));
         let unelectable = highest.filter(|answer| !is_electable(answer));
-        (tally
-            .silent
-            .first()
-            .or(unheard)
-            .or(unelectable.map(|answer| &answer.node)))
-        .cloned()
+        let awaited = tally.silent.first().or(unheard);
+        awaited.or(unelectable.map(|answer| &answer.node)).cloned()
     }
 
     /// The contender with the highest answer, whether or not that counts as a vote. There is none
@@ -111,19 +95,13 @@ impl<'a> GroupReader<'a> {
         if self.awaited_copy(poll).is_some() || poll.check_tokens().is_err() {
             return None;
         }
-        let bids = poll.tally.answers.iter().filter_map(|answer| {
-            let bid = poll
-                .contest
-                .bid(answer.session, Purpose::LeadWithOnlyCopy)?;
-            Some((bid, answer.full.position))
-        });
-        let bids: Vec<_> = bids.collect();
+        let bid_of =
+            |answer: &Answer| Some((poll.bid_with_only_copy(answer)?, answer.full.position));
+        let bids: Vec<_> = poll.tally.answers.iter().filter_map(bid_of).collect();
         let highest = bids.iter().map(|(_, at)| *at).max()?;
         let fresh = bids.into_iter().filter(|(_, at)| *at == highest);
-        let (bid, _) = best(
-            fresh.map(|(bid, _)| bid).collect(),
-            &poll.contest.group.key.name,
-        )?;
+        let fresh = fresh.map(|(bid, _)| bid).collect();
+        let (bid, _) = best(fresh, &poll.contest.group.key.name)?;
         Some((bid, highest))
     }
 }
@@ -154,10 +132,8 @@ impl GroupWriter<'_> {
             .collect();
         let mut moves = 0;
         for id in meant {
-            if let Some((bid, _)) = self
-                .reader()
-                .survivor(&self.reader().poll(self.groups.by_id(id), true))
-            {
+            let poll = self.reader().poll(self.groups.by_id(id), true);
+            if let Some((bid, _)) = self.reader().survivor(&poll) {
                 self.edit(id, |group| group.required = None);
                 self.elect_polled(cx, id, &bid, Criterion::Position, true);
                 moves += 1;

@@ -1,11 +1,11 @@
 //! Operators' orders: transfers, admission of nodes, rebalancing.
 
 use quorate_text::Message;
-use quorate_types::{BATCH_MAX, Cause, GroupName, NodeAdmission, NodeName, Phase, TransferMode};
+use quorate_types::{Cause, GroupName, NodeAdmission, NodeName, Phase, TransferMode};
 
 use crate::context::Context;
 use crate::event::Event;
-use crate::groups::commands::{check_labels, not_eligible};
+use crate::groups::commands::{check_labels, not_eligible, wrong_phase};
 use crate::groups::eligibility::{Obstacle, Purpose};
 use crate::groups::group::{Criterion, Group, Pending, PendingKind};
 use crate::groups::{GroupId, GroupReader, GroupWriter};
@@ -15,10 +15,7 @@ use crate::reply::{Outcome, Rejection, done, moving};
 impl GroupReader<'_> {
     /// Whether an order may name this node as the next leader.
     fn check_target(&self, group: &Group, name: &NodeName) -> Result<(), Rejection> {
-        let node = self
-            .sessions
-            .node(name)
-            .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })?;
+        let node = self.sessions.find_node(name)?;
         let refuse = |why: Message| Err(not_eligible(group, name, why));
         let Some(facts) = self.contender_on(group, name) else {
             return refuse(Message::NotContending);
@@ -83,34 +80,19 @@ impl GroupWriter<'_> {
             return done();
         }
         if phase == Phase::Vacant && to.is_none() {
-            let needed = Message::NoHolder.into();
-            return Err(Rejection::WrongPhase {
-                group: name.clone(),
-                phase,
-                needed,
-            });
+            return Err(wrong_phase(group, Message::NoHolder));
         }
-        let now = self.now.time;
         // If a holder that is being revoked is named as the next one, there is no node to leave.
         let from = from.filter(|from| Some(from) != to);
-        let pending = Pending {
-            kind: PendingKind::Transfer,
-            to: to.cloned(),
-            from,
-            since: now,
-            not_before: now,
-        };
         // A withdrawal stays one: the holder leaves in any case.
-        let withdraws = group.holder_withdraws();
+        let kind = match group.holder_withdraws() {
+            true => PendingKind::Withdrawal,
+            false => PendingKind::Transfer,
+        };
+        let mut pending = Pending::new(kind, from, self.now.time);
+        pending.to = to.cloned();
         let successor = group.successor().map(|s| s.node.clone());
-        self.edit(id, |group| {
-            let kind = if withdraws {
-                PendingKind::Withdrawal
-            } else {
-                PendingKind::Transfer
-            };
-            group.pending = Some(Box::new(Pending { kind, ..pending }));
-        });
+        self.edit(id, |group| group.pending = Some(Box::new(pending)));
         cx.changed = true;
         cx.dirty.insert(id);
         match (phase, mode) {
@@ -143,12 +125,7 @@ impl GroupWriter<'_> {
         }
         let group = self.groups.by_id(id);
         if group.pending.is_none() || !matches!(group.phase, Phase::Active | Phase::Draining) {
-            let needed = Message::NoHandover.into();
-            return Err(Rejection::WrongPhase {
-                group: name.clone(),
-                phase: group.phase,
-                needed,
-            });
+            return Err(wrong_phase(group, Message::NoHandover));
         }
         self.keep_holder(cx, id);
         done()
@@ -158,30 +135,17 @@ impl GroupWriter<'_> {
     fn keep_holder(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.groups.by_id(id);
         if let Some(holder) = group.holder().filter(|_| group.holder_withdraws()) {
-            self.edit(id, |group| {
-                group
-                    .contenders
-                    .get_mut(&holder)
-                    .expect("a holder stands")
-                    .withdrawing = false;
-            });
+            self.edit(id, |group| group.set_withdrawing(holder, false));
         }
         self.call_off(cx, id);
     }
 
     /// Calls off a pending transfer away from `node`, unless it names a successor.
     pub(crate) fn call_off_transfer(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        let is_meant = |pending: &Pending| {
-            pending.kind == PendingKind::Transfer
-                && pending.to.is_none()
-                && pending.from.as_ref() == Some(node)
-        };
-        if self
-            .groups
-            .by_id(id)
-            .pending
-            .as_deref()
-            .is_some_and(is_meant)
+        let group = self.groups.by_id(id);
+        if group.is_pending(PendingKind::Transfer)
+            && group.pending_to().is_none()
+            && group.pending_from() == Some(node)
         {
             self.call_off(cx, id);
         }
@@ -196,15 +160,10 @@ impl GroupWriter<'_> {
         if self.groups.by_id(id).holder() == Some(session) {
             self.keep_holder(cx, id);
         } else if withdraws {
-            self.edit(id, |group| {
-                let contender = group.contenders.get_mut(&session);
-                contender.expect("it was found above").withdrawing = false;
-            });
+            self.edit(id, |group| group.set_withdrawing(session, false));
             cx.dirty.insert(id);
-            if self.groups.by_id(id).phase == Phase::Polling
-                && self
-                    .nodes()
-                    .may_take_part(session, &self.groups.by_id(id).key.name)
+            let group = self.groups.by_id(id);
+            if group.phase == Phase::Polling && self.nodes().may_take_part(session, &group.key.name)
             {
                 self.join_poll(cx, id, session);
             }
@@ -217,9 +176,7 @@ impl GroupWriter<'_> {
         name: &NodeName,
         admission: NodeAdmission,
     ) -> Outcome {
-        let Some(node) = self.sessions.node(name) else {
-            return Err(Rejection::UnknownNode { node: name.clone() });
-        };
+        let node = self.sessions.find_node(name)?;
         let before = node.admission;
         let session = node.session;
         if before != admission {
@@ -227,38 +184,25 @@ impl GroupWriter<'_> {
             cx.emit(Event::NodeChanged { node: name.clone() });
         }
         let Some(session) = session else {
-            return if admission == NodeAdmission::Draining {
-                moving(0)
-            } else {
-                done()
+            return match admission {
+                NodeAdmission::Draining => moving(0),
+                _ => done(),
             };
         };
-        let seat = self
-            .groups
-            .derived
-            .seats
-            .get(&session)
-            .cloned()
-            .unwrap_or_default();
+        let seat = self.groups.seat_of(session);
         // Groups that it was to succeed in choose another successor.
         cx.dirty.extend(seat.aside.iter());
         if admission == NodeAdmission::Draining {
-            let moves = seat
-                .held
-                .iter()
-                .filter(|id| self.drain_one(cx, *id, name))
-                .count();
-            return moving(moves);
+            let moved = seat.held.iter().filter(|id| self.drain_one(cx, *id, name));
+            return moving(moved.count());
         }
         if before == NodeAdmission::Draining {
-            let drains = |group: &Group| group.is_pending(PendingKind::NodeDrain);
             for id in seat.held.iter() {
-                if drains(self.groups.by_id(id))
-                    && matches!(self.groups.by_id(id).phase, Phase::Active | Phase::Draining)
-                {
-                    self.call_off(cx, id);
-                } else if drains(self.groups.by_id(id)) {
-                    self.edit(id, |group| group.pending = None);
+                let group = self.groups.by_id(id);
+                match group.phase {
+                    _ if !group.is_pending(PendingKind::NodeDrain) => {}
+                    Phase::Active | Phase::Draining => self.call_off(cx, id),
+                    _ => self.edit(id, |group| group.pending = None),
                 }
             }
         }
@@ -270,11 +214,8 @@ impl GroupWriter<'_> {
 
     /// Requests a group's handover again if this node holds it and is being drained.
     pub(crate) fn resume_drain(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) {
-        let draining = self
-            .sessions
-            .node(name)
-            .filter(|node| node.admission == NodeAdmission::Draining);
-        let session = draining.and_then(|node| node.session);
+        let is_draining = self.sessions.has_admission(name, NodeAdmission::Draining);
+        let session = self.sessions.session_of(name).filter(|_| is_draining);
         if session.is_some() && session == self.groups.by_id(id).holder() {
             self.drain_one(cx, id, name);
         }
@@ -303,33 +244,14 @@ impl GroupWriter<'_> {
 
     /// Requests the handover of a group from a draining node. False if it is under way already.
     fn drain_one(&mut self, cx: &mut Context<'_>, id: GroupId, name: &NodeName) -> bool {
-        let now = self.now.time;
         let group = self.groups.by_id(id);
         if group.phase == Phase::Revoking || group.has_requested_handover() {
             return false;
         }
-        self.edit(id, |group| {
-            let from = Some(name.clone());
-            group.pending = Some(Box::new(Pending {
-                kind: PendingKind::NodeDrain,
-                to: None,
-                from,
-                since: now,
-                not_before: now,
-            }));
-        });
+        let pending = Pending::new(PendingKind::NodeDrain, Some(name.clone()), self.now.time);
+        self.edit(id, |group| group.pending = Some(Box::new(pending)));
         cx.changed = true;
         cx.dirty.insert(id);
         true
-    }
-
-    pub(crate) fn rebalance_command(
-        &mut self,
-        cx: &mut Context<'_>,
-        prefix: &str,
-        moves_max: u32,
-    ) -> Outcome {
-        let moves = self.rebalance(cx, prefix, moves_max.min(BATCH_MAX as u32));
-        moving(moves as usize)
     }
 }

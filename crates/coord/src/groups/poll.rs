@@ -1,6 +1,8 @@
 //! The freshest policy's poll: contenders fence out the old token, then report their positions
 //! under the new tenure number (protocol, section 4).
 
+use std::sync::Arc;
+
 use quorate_types::{Cause, DirectiveKind, Phase, Position, SessionId};
 
 use crate::context::Context;
@@ -42,30 +44,19 @@ impl GroupWriter<'_> {
     }
 
     fn direct_poll(&mut self, cx: &mut Context<'_>, id: GroupId, session: SessionId) {
-        let now = self.now.time;
         let (tenure, key) = self.groups.tenure_of(id);
-        let deadline_ms = tenure
-            .deadline
-            .expect("a poll has a deadline")
-            .ms_since(now);
+        let deadline = tenure.deadline.expect("a poll has a deadline");
         let kind = DirectiveKind::Poll {
             token: tenure.token,
-            deadline_ms,
+            deadline_ms: deadline.ms_since(self.now.time),
         };
         self.direct(cx, session, &key, kind);
     }
 
     /// Asks a contender that joined during the poll.
     pub(super) fn join_poll(&mut self, cx: &mut Context<'_>, id: GroupId, session: SessionId) {
-        let is_new = self.edit(id, |group| {
-            let tenure = group.tenure_mut().expect("a polled group has a tenure");
-            let is_new = !tenure.asked.contains_key(&session);
-            if is_new {
-                tenure.asked.insert(session, None);
-            }
-            is_new
-        });
-        if is_new {
+        if !self.groups.by_id(id).has_asked(session) {
+            self.edit_tenure(id, |tenure| tenure.asked.insert(session, None));
             self.direct_poll(cx, id, session);
         }
     }
@@ -89,13 +80,7 @@ impl GroupWriter<'_> {
         if is_last {
             return self.end_tenure(cx, id, Cause::Failed, None);
         }
-        self.edit(id, |group| {
-            group
-                .tenure_mut()
-                .expect("a polled group has a tenure")
-                .asked
-                .remove(&session);
-        });
+        self.edit_tenure(id, |tenure| tenure.asked.remove(&session));
         self.direct(cx, session, &key, DirectiveKind::Ended { cause });
         cx.dirty.insert(id);
     }
@@ -141,14 +126,8 @@ impl GroupWriter<'_> {
         criterion: Criterion,
         is_loss: bool,
     ) {
-        let has_data = self
-            .groups
-            .tenure_of(id)
-            .0
-            .asked
-            .values()
-            .flatten()
-            .any(|at| at.0 > 0);
+        let (tenure, _) = self.groups.tenure_of(id);
+        let has_data = tenure.asked.values().flatten().any(|at| at.0 > 0);
         if self.now.has(Rule::CountedPolls) && has_data {
             self.groups.poll_memory_mut(id).has_seen_data = true;
         }
@@ -162,15 +141,12 @@ impl GroupWriter<'_> {
             if let Some((_, answer)) = answers.find(|(by, _)| *by == bid.session)
                 && self.shards.has_replica_set(id)
             {
-                let node = bid.node.clone();
-                cx.notices.push((
-                    id,
-                    GroupNotice::PollWon {
-                        node,
-                        answer,
-                        is_loss,
-                    },
-                ));
+                let notice = GroupNotice::PollWon {
+                    node: bid.node.clone(),
+                    answer,
+                    is_loss,
+                };
+                cx.notices.push((id, notice));
             }
         }
         if self.shards.has_replica_set(id) && self.groups.by_id(id).required.is_some() {
@@ -179,27 +155,15 @@ impl GroupWriter<'_> {
         self.pause_handover_from(id, &bid.node);
         let group = self.groups.by_id(id);
         let (tenure, key) = self.groups.tenure_of(id);
-        let others: Vec<_> = tenure
-            .asked
-            .keys()
-            .copied()
-            .filter(|session| *session != bid.session)
-            .collect();
+        let mut others: Vec<_> = tenure.asked.keys().copied().collect();
+        others.retain(|session| *session != bid.session);
         let deadline = self.now.time.plus_ms(group.spec.prepare_deadline_ms);
         let prepares = group.spec.readiness;
-        let configuration = group
-            .contenders
-            .get(&bid.session)
-            .expect("a bidder stands")
-            .configuration
-            .clone();
-        self.edit(id, |group| {
+        let configuration = Arc::clone(&group.contenders[&bid.session].configuration);
+        let elect = |group: &mut GroupBody| {
             let tenure = group.tenure_mut().expect("a polled group has a tenure");
             tenure.configuration = configuration;
             tenure.won_by = Some(criterion);
-        });
-        let elect = |group: &mut GroupBody| {
-            let tenure = group.tenure_mut().expect("a polled group has a tenure");
             tenure.holder = Some(bid.session);
             tenure.node = Some(bid.node.clone());
             tenure.asked = RareMap::new();
@@ -216,15 +180,9 @@ impl GroupWriter<'_> {
             });
             self.direct_activate(cx, id);
         }
+        let cause = Cause::Polled;
         for session in others {
-            self.direct(
-                cx,
-                session,
-                &key,
-                DirectiveKind::Ended {
-                    cause: Cause::Polled,
-                },
-            );
+            self.direct(cx, session, &key, DirectiveKind::Ended { cause });
         }
     }
 }

@@ -28,11 +28,8 @@ impl GroupWriter<'_> {
     /// Groups that neither poll nor have agents keep no record.
     pub(super) fn note_release(&mut self, id: GroupId, cause: Cause) {
         let group = self.groups.by_id(id);
-        let Some(tenure) = group
-            .tenure
-            .as_ref()
-            .filter(|tenure| tenure.activated_at.is_some())
-        else {
+        let tenure = group.tenure.as_ref();
+        let Some(tenure) = tenure.filter(|tenure| tenure.activated_at.is_some()) else {
             return;
         };
         let is_needed = self.groups.poll_memory(id).is_some() || self.reader().has_agents(group);

@@ -4,19 +4,11 @@ use quorate_text::Message;
 use quorate_types::{Cause, Phase, PollAnswer, Position, Report, SessionKey, TenureId};
 
 use crate::context::Context;
-use crate::groups::group::Group;
+use crate::groups::commands::{not_eligible, wrong_phase};
 use crate::groups::handover::Retry;
 use crate::groups::lifecycle::strike;
 use crate::groups::{GroupId, GroupWriter};
 use crate::reply::Rejection;
-
-fn wrong_phase(group: &Group, needed: Message) -> Rejection {
-    Rejection::WrongPhase {
-        group: group.key.name.clone(),
-        phase: group.phase,
-        needed: needed.into(),
-    }
-}
 
 impl GroupWriter<'_> {
     /// Applies a report, even one of a revoked session: its release ends the wait early.
@@ -38,15 +30,9 @@ impl GroupWriter<'_> {
             Report::Polled { position } => self.report_polled(cx, id, key, position),
             Report::Ready { position } if is_holder => self.report_ready(cx, id, position),
             Report::Ready { position } if is_successor => {
-                self.edit(id, |group| {
-                    let tenure = group
-                        .tenure_mut()
-                        .expect("a successor has a tenure to succeed");
-                    tenure
-                        .successor
-                        .as_mut()
-                        .expect("the session is the successor")
-                        .ready = Some(position);
+                self.edit_tenure(id, |tenure| {
+                    let successor = tenure.successor.as_mut();
+                    successor.expect("the session is the successor").ready = Some(position);
                 });
                 Ok(())
             }
@@ -56,10 +42,8 @@ impl GroupWriter<'_> {
             Report::Released { position } if is_holder => {
                 // A released position has no token, so a deposed leader's longer tail would seem to
                 // have reached it. A replica set knows the token, but a revocation must not wait for it.
-                let has_tokens = self
-                    .groups
-                    .poll_memory(id)
-                    .is_some_and(|memory| memory.has_tokens);
+                let memory = self.groups.poll_memory(id);
+                let has_tokens = memory.is_some_and(|memory| memory.has_tokens);
                 let is_floor = !has_tokens
                     || self.shards.has_replica_set(id) && group.phase != Phase::Revoking;
 
@@ -84,22 +68,13 @@ impl GroupWriter<'_> {
         position: Position,
     ) -> Result<(), Rejection> {
         let group = self.groups.by_id(id);
-        let is_asked = group
-            .tenure
-            .as_ref()
-            .is_some_and(|t| t.asked.contains_key(&key.id));
-        if !is_asked {
+        if !group.has_asked(key.id) {
             return Err(wrong_phase(group, Message::NotPolled));
         }
-        self.edit(id, |group| {
-            let tenure = group.tenure_mut().expect("a polled group has a tenure");
-            tenure.asked.insert(key.id, Some(position));
-        });
+        self.edit_tenure(id, |tenure| tenure.asked.insert(key.id, Some(position)));
         if self.groups.poll_memory(id).is_some() {
-            self.groups
-                .poll_memory_mut(id)
-                .answers
-                .retain(|(by, _)| *by != key.id);
+            let memory = self.groups.poll_memory_mut(id);
+            memory.answers.retain(|(by, _)| *by != key.id);
         }
         cx.dirty.insert(id);
         Ok(())
@@ -113,13 +88,9 @@ impl GroupWriter<'_> {
         tenure: &TenureId,
         answer: PollAnswer,
     ) {
-        let group = self.groups.get(&tenure.group);
-        let group = group.filter(|group| group.tenure_key().as_ref() == Some(tenure));
-        if let Some(id) = group.map(|group| group.id)
-            && let Some(node) = self
-                .sessions
-                .live(key)
-                .and_then(|session| session.node.as_ref())
+        if let Ok(id) = self.groups.reported(tenure)
+            && let Some(session) = self.sessions.live(key)
+            && let Some(node) = &session.node
             && self.reader().may_answer_for(id, node, key.id, answer.data)
             && (self.report_polled(cx, id, key, Position(answer.position.offset))).is_ok()
         {
@@ -141,20 +112,12 @@ impl GroupWriter<'_> {
             Phase::Active => Ok(()),
             Phase::Preparing => {
                 if let Some(required) = group.required.filter(|required| position < *required) {
-                    let node = group
-                        .holder_node()
-                        .cloned()
-                        .expect("a preparing tenure has a node");
+                    let node = group.holder_node().expect("a preparing tenure has a node");
                     let why = Message::BehindPredecessor {
                         position: position.0,
                         required: required.0,
-                    }
-                    .into();
-                    return Err(Rejection::NotEligible {
-                        group: group.key.name.clone(),
-                        node,
-                        why,
-                    });
+                    };
+                    return Err(not_eligible(group, node, why));
                 }
                 self.enter_active(cx, id, Cause::Ready);
                 Ok(())
@@ -172,10 +135,7 @@ impl GroupWriter<'_> {
         is_successor: bool,
     ) -> Result<(), Rejection> {
         let group = self.groups.by_id(id);
-        let is_asked = group
-            .tenure
-            .as_ref()
-            .is_some_and(|t| t.asked.contains_key(&key.id));
+        let is_asked = group.has_asked(key.id);
         if is_holder && group.phase == Phase::Preparing {
             self.end_tenure(cx, id, Cause::Failed, None);
             return Ok(());
@@ -184,11 +144,8 @@ impl GroupWriter<'_> {
             return Err(wrong_phase(group, Message::CannotFail));
         }
         let now = self.now.time;
-        let node = self
-            .sessions
-            .live(key)
-            .and_then(|s| s.node.clone())
-            .expect("a contender is a node");
+        let node = self.sessions.live(key).and_then(|s| s.node.clone());
+        let node = node.expect("a contender is a node");
         self.edit(id, |group| strike(group, &node, now, true));
         self.leave_aside(cx, id, key.id, Cause::Failed);
         Ok(())

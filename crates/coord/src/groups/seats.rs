@@ -21,12 +21,8 @@ impl GroupStore {
 impl GroupWriter<'_> {
     pub(crate) fn vacate_seat(&mut self, cx: &mut Context<'_>, session: SessionId, cause: Cause) {
         // As a whole: a node may lead many groups, and stand in all.
-        let seat = self
-            .groups
-            .derived
-            .seats
-            .remove(&session)
-            .unwrap_or_default();
+        let seats = &mut self.groups.derived.seats;
+        let seat = seats.remove(&session).unwrap_or_default();
         // In most groups one tenure ends and another begins, which adds three events and two
         // entries to `moved`. Reserving room for all of them avoids copying these lists when 100,000
         // groups change their leader.
@@ -42,11 +38,8 @@ impl GroupWriter<'_> {
         }
         for id in seat.contending.iter() {
             // The end of its own tenure may have removed the group or the contender.
-            if self
-                .groups
-                .try_by_id(id)
-                .is_some_and(|group| group.contenders.contains_key(&session))
-            {
+            let group = self.groups.try_by_id(id);
+            if group.is_some_and(|group| group.contenders.contains_key(&session)) {
                 self.change(id, |group| group.remove_contender(session));
                 self.reader().reconsider_poll(cx, id);
             }
@@ -86,7 +79,7 @@ impl GroupWriter<'_> {
             return Err(Rejection::StaleTerm);
         }
         for tenure in tenures {
-            let Some(id) = self.groups.derived.names.get(&tenure.group).copied() else {
+            let Some(id) = self.groups.id_of(&tenure.group) else {
                 continue;
             };
             let group = self.groups.by_id(id);
@@ -104,30 +97,6 @@ impl GroupWriter<'_> {
             Phase::Vacant | Phase::Revoking => {}
             Phase::Polling | Phase::Preparing => self.end_tenure(cx, id, cause, None),
             Phase::Active | Phase::Draining => self.revoke_tenure(cx, id, cause),
-        }
-    }
-
-    /// Revokes the tenures of a revoked session, and takes it out of polls and handovers.
-    fn revoke_seat(&mut self, cx: &mut Context<'_>, id: SessionId) {
-        let seat = self
-            .groups
-            .derived
-            .seats
-            .get(&id)
-            .cloned()
-            .unwrap_or_default();
-        for group in seat.held.iter() {
-            match self.groups.by_id(group).phase {
-                Phase::Preparing => self.end_tenure(cx, group, Cause::SessionRevoked, None),
-                Phase::Active | Phase::Draining => {
-                    self.revoke_tenure(cx, group, Cause::SessionRevoked);
-                }
-                Phase::Revoking => {}
-                Phase::Vacant | Phase::Polling => unreachable!("a group held has a holder"),
-            }
-        }
-        for group in seat.aside.iter() {
-            self.leave_aside(cx, group, id, Cause::SessionRevoked);
         }
     }
 
@@ -162,7 +131,13 @@ impl GroupWriter<'_> {
     /// Ends somebody else's session: its tenures are revoked and waited out (protocol, section 3).
     pub(crate) fn revoke_session(&mut self, cx: &mut Context<'_>, id: SessionId) -> Outcome {
         if self.sessions.revoke(cx, id)? {
-            self.revoke_seat(cx, id);
+            let seat = self.groups.seat_of(id);
+            for group in seat.held.iter() {
+                self.stop_tenure(cx, group, Cause::SessionRevoked);
+            }
+            for group in seat.aside.iter() {
+                self.leave_aside(cx, group, id, Cause::SessionRevoked);
+            }
         }
         done()
     }

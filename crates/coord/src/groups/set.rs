@@ -90,6 +90,15 @@ impl GroupSet {
         }
     }
 
+    /// Adds a group, or removes it.
+    pub(crate) fn set(&mut self, id: GroupId, is_in: bool) {
+        if is_in {
+            self.insert(id);
+        } else {
+            self.remove(id);
+        }
+    }
+
     /// Removes and returns the oldest group.
     pub(crate) fn pop_first(&mut self) -> Option<GroupId> {
         if let Some(&(number, _)) = self.closed.get_min()

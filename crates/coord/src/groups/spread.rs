@@ -6,11 +6,11 @@
 //! starts new handovers only while fewer than [`SPREAD_DRAINS_MAX`] are under way; a leader whose
 //! nodes manage more orders them by `Rebalance`.
 
-use quorate_types::{ClusterTime, NodeAdmission, NodeName, Phase, SessionId};
+use quorate_types::{BATCH_MAX, ClusterTime, NodeAdmission, NodeName, Phase, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
-use crate::groups::elect::Bid;
+use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Group, PendingKind};
 use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
@@ -158,14 +158,9 @@ impl GroupReader<'_> {
             return 0;
         }
         let total = self.total();
-        let donors = self
-            .sessions
-            .all()
-            .keys()
-            .filter(|session| self.is_donor(**session, total));
-        let held = donors
-            .filter_map(|session| self.groups.derived.seats.get(session))
-            .flat_map(|seat| seat.held.iter());
+        let sessions = self.sessions.all().keys();
+        let donors = sessions.filter(|session| self.is_donor(**session, total));
+        let held = donors.flat_map(|session| self.groups.seated(*session, |seat| &seat.held));
         let mut found = 0;
         for id in held.take(EXAMINED_MAX) {
             let group = self.groups.by_id(id);
@@ -216,23 +211,15 @@ impl GroupReader<'_> {
         let Some(holder) = contest.holder_bid() else {
             return Movable::No;
         };
-        let donor = expected(
-            self.sessions
-                .node(&holder.node)
-                .expect("a holder's node is filed"),
-        );
+        let donor = expected(self.sessions.filed_node(&holder.node));
         let mut bids = contest.followers();
         bids.retain(|bid| {
-            let receiver = expected(
-                self.sessions
-                    .node(&bid.node)
-                    .expect("a bidder's node is filed"),
-            );
+            let receiver = expected(self.sessions.filed_node(&bid.node));
             bid.condition == Condition::Well
                 && bid.is_ranked_at_least(&holder)
                 && evens_out(donor, receiver, moved)
         });
-        match crate::groups::elect::best(bids, &group.key.name) {
+        match best(bids, &group.key.name) {
             None => Movable::No,
             Some(_) if group.calm_until > self.now.time => Movable::Young(group.calm_until),
             Some(_) if self.poll_would_wait(group) => Movable::No,
@@ -248,34 +235,23 @@ impl GroupWriter<'_> {
             return;
         };
         let wanting = self.groups.derived.wanting.clone();
-        let mut last = cursor;
-        let mut swept = 0;
-        for id in wanting.after(cursor).take(SWEPT_MAX) {
-            self.settle(cx, id);
-            last = id;
-            swept += 1;
+        let swept: Vec<_> = wanting.after(cursor).take(SWEPT_MAX).collect();
+        for id in &swept {
+            self.settle(cx, *id);
         }
-        self.groups.sweep.cursor = if swept == SWEPT_MAX {
-            Some(last)
-        } else if self.groups.sweep.again && !wanting.is_empty() {
-            self.groups.sweep.again = false;
-            Some(GroupId(0))
+        let sweep = &mut self.groups.sweep;
+        sweep.cursor = if swept.len() == SWEPT_MAX {
+            swept.last().copied()
         } else {
-            self.groups.sweep.again = false;
-            None
+            (std::mem::take(&mut sweep.again) && !wanting.is_empty()).then_some(GroupId(0))
         };
     }
 
     /// Starts voluntary handovers while slots are free.
     pub(crate) fn run_balance(&mut self, cx: &mut Context<'_>) {
-        if self
-            .groups
-            .balance
-            .due
-            .is_some_and(|due| due <= self.now.time)
-        {
-            self.groups.balance.due = None;
-            self.groups.balance.trigger();
+        let balance = &mut self.groups.balance;
+        if balance.due.take_if(|due| *due <= self.now.time).is_some() {
+            balance.trigger();
         }
         if self.now.is_degraded {
             return;
@@ -288,23 +264,13 @@ impl GroupWriter<'_> {
         let merging = self.shards.merging(self.groups);
         let total = self.reader().total();
         let sessions = self.sessions.all().clone();
-        let start = self
-            .groups
-            .balance
-            .cursor
-            .map_or(SessionId::ZERO, |(session, _)| session);
+        let (start, last) = self.groups.balance.cursor.unwrap_or_default();
         for (session, _) in sessions.range(start..) {
             let Some(seat) = self.groups.derived.seats.get(session) else {
                 continue;
             };
-            let held = seat.held.clone();
-            let after = self
-                .groups
-                .balance
-                .cursor
-                .filter(|(at, _)| at == session)
-                .map_or(GroupId(0), |(_, id)| id);
-            for id in held.after(after) {
+            let after = if *session == start { last } else { GroupId(0) };
+            for id in seat.held.clone().after(after) {
                 if !self.reader().is_donor(*session, total) {
                     break;
                 }
@@ -336,10 +302,9 @@ impl GroupWriter<'_> {
         let Some(session) = self.sessions.session_of(node) else {
             return;
         };
-        let derived = &self.groups.derived;
-        let contended =
-            (derived.seats.get(&session).into_iter()).flat_map(|seat| seat.contending.iter());
-        (cx.dirty).extend(contended.filter(|id| derived.wanting.contains(*id)));
+        let contended = self.groups.seated(session, |seat| &seat.contending);
+        cx.dirty
+            .extend(contended.filter(|id| self.groups.derived.wanting.contains(*id)));
         self.groups.rebalance_leaders();
     }
 
@@ -369,7 +334,13 @@ impl GroupWriter<'_> {
     }
 
     /// Moves groups with a prefix, even if `spread` is off, by at most `moves_max` handovers.
-    pub(super) fn rebalance(&mut self, cx: &mut Context<'_>, prefix: &str, moves_max: u32) -> u32 {
+    pub(crate) fn rebalance(
+        &mut self,
+        cx: &mut Context<'_>,
+        prefix: &str,
+        moves_max: u32,
+    ) -> usize {
+        let moves_max = BATCH_MAX.min(moves_max as usize);
         let total = self.reader().total();
         let merging = self.shards.merging(self.groups);
         let mut moves = 0;
@@ -378,8 +349,7 @@ impl GroupWriter<'_> {
             let Some(seat) = self.groups.derived.seats.get(session) else {
                 continue;
             };
-            let held = seat.held.clone();
-            for id in held.iter() {
+            for id in seat.held.clone().iter() {
                 if moves == moves_max {
                     return moves;
                 }

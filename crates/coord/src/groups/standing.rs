@@ -84,49 +84,36 @@ impl GroupReader<'_> {
     #[must_use]
     pub fn standing(&self, session: SessionId) -> Option<Standing> {
         let directive_seq = self.sessions.get(session)?.directive_seq;
-        let Some(seat) = self.groups.derived.seats.get(&session) else {
-            return Some(Standing {
-                directive_seq,
-                parts: Vec::new(),
-            });
-        };
-        let mut parts: Vec<_> = seat
-            .held
-            .iter()
-            .chain(seat.aside.iter())
-            .map(|id| {
-                let group = self.groups.by_id(id);
-                let tenure = group
-                    .tenure
-                    .as_ref()
-                    .expect("a session takes part in tenures only");
-                let part = match group.phase {
-                    Phase::Polling if tenure.asked.get(&session).is_some_and(Option::is_some) => {
-                        Part::Answered
-                    }
-                    Phase::Polling => Part::Polled,
-                    Phase::Draining if tenure.holder != Some(session) => Part::Successor,
-                    Phase::Preparing => Part::Preparing,
-                    Phase::Active => Part::Active,
-                    Phase::Draining => Part::Draining,
-                    Phase::Revoking => Part::Revoking,
-                    Phase::Vacant => unreachable!("a vacant group has no tenure"),
-                };
-                let view = StandingTenure {
-                    tenure: group.key.tenure(tenure.number),
-                    part,
-                    token: tenure.token,
-                    predecessor: group.predecessor,
-                    deadline_ms: tenure.deadline.map(|at| at.ms_since(self.now.time)),
-                    successor: tenure.successor.as_ref().map(|s| s.node.clone()),
-                };
-                (id, view)
-            })
-            .collect();
-        parts.sort_by_key(|(id, _)| *id);
+        let seat = self.groups.seat_of(session);
+        let mut ids: Vec<_> = seat.held.iter().chain(seat.aside.iter()).collect();
+        ids.sort();
+        let parts = ids.into_iter().map(|id| {
+            let group = self.groups.by_id(id);
+            let (tenure, key) = self.groups.tenure_of(id);
+            let part = match group.phase {
+                Phase::Polling if tenure.asked.get(&session).is_some_and(Option::is_some) => {
+                    Part::Answered
+                }
+                Phase::Polling => Part::Polled,
+                Phase::Draining if tenure.holder != Some(session) => Part::Successor,
+                Phase::Preparing => Part::Preparing,
+                Phase::Active => Part::Active,
+                Phase::Draining => Part::Draining,
+                Phase::Revoking => Part::Revoking,
+                Phase::Vacant => unreachable!("a vacant group has no tenure"),
+            };
+            StandingTenure {
+                tenure: key,
+                part,
+                token: tenure.token,
+                predecessor: group.predecessor,
+                deadline_ms: tenure.deadline.map(|at| at.ms_since(self.now.time)),
+                successor: tenure.successor.as_ref().map(|s| s.node.clone()),
+            }
+        });
         Some(Standing {
             directive_seq,
-            parts: parts.into_iter().map(|(_, part)| part).collect(),
+            parts: parts.collect(),
         })
     }
 }

@@ -152,11 +152,8 @@ impl GroupReader<'_> {
     pub(crate) fn check_groups(&self) -> Result<(), String> {
         for group in self.groups.by_id.iter() {
             let id = group.id;
-            let is_filed = self
-                .groups
-                .by_id
-                .get(id)
-                .is_some_and(|filed| filed.key == group.key);
+            let filed = self.groups.try_by_id(id);
+            let is_filed = filed.is_some_and(|filed| filed.key == group.key);
             ensure(is_filed && id <= self.groups.last, || {
                 format!("group {id:?} is misfiled")
             })?;
@@ -230,10 +227,7 @@ impl GroupReader<'_> {
         ensure(tenure.deadline.is_some() == is_deadlined, || {
             format!("{:?} with a wrong deadline", group.phase)
         })?;
-        let was_active = matches!(
-            group.phase,
-            Phase::Active | Phase::Draining | Phase::Revoking
-        );
+        let was_active = group.phase.is_believed() || group.phase == Phase::Revoking;
         ensure(tenure.activated_at.is_some() == was_active, || {
             format!("{:?} but wrongly activated", group.phase)
         })?;

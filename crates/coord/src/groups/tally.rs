@@ -98,7 +98,7 @@ impl Tally {
         answer.map(|answer| answer.full.position)
     }
 
-    fn has_answer(&self, node: &NodeName) -> bool {
+    pub(super) fn has_answer(&self, node: &NodeName) -> bool {
         self.answers.iter().any(|answer| answer.node == *node)
     }
 
@@ -106,11 +106,8 @@ impl Tally {
     pub(super) fn check_comparable(&self) -> Result<(), PollBlock> {
         let offset = self.highest().offset;
         let is_longer = |at: DataPosition| at.token == FencingToken::ZERO && at.offset > offset;
-        match self
-            .answers
-            .iter()
-            .find(|answer| is_longer(answer.full.position))
-        {
+        let mut answers = self.answers.iter();
+        match answers.find(|answer| is_longer(answer.full.position)) {
             Some(answer) => Err(PollBlock::TokenMissing(answer.node.clone())),
             None => Ok(()),
         }
@@ -118,9 +115,9 @@ impl Tally {
 
     /// Waits for all contenders, but only until the deadline.
     pub(super) fn await_others(&self) -> Result<(), PollBlock> {
-        match self.silent.is_empty() || self.is_overdue {
+        match self.is_overdue {
             true => Ok(()),
-            false => Err(PollBlock::Silent(self.silent.clone())),
+            false => self.await_all(),
         }
     }
 
@@ -152,11 +149,8 @@ impl Tally {
     ) -> Result<(), PollBlock> {
         let mut needed = set.answers_needed();
         if let Some(version) = restored {
-            if let Some(later) = self
-                .answers
-                .iter()
-                .find(|answer| answer.full.confirmed > version)
-            {
+            let is_later = |answer: &&Answer| answer.full.confirmed > version;
+            if let Some(later) = self.answers.iter().find(is_later) {
                 return Err(PollBlock::ChangedAfterSnapshot(later.node.clone()));
             }
             needed = set.members.len();
@@ -253,10 +247,8 @@ impl Tally {
 
 impl<'a> GroupReader<'a> {
     pub(super) fn tally(&self, group: &Group, is_overdue: bool) -> Tally {
-        let full = self
-            .groups
-            .poll_memory(group.id)
-            .map_or(&[][..], |memory| &memory.answers);
+        let memory = self.groups.poll_memory(group.id);
+        let full = memory.map_or(&[][..], |memory| &memory.answers);
         let mut tally = Tally {
             answers: Vec::new(),
             silent: Vec::new(),

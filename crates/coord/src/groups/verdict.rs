@@ -7,7 +7,7 @@ use crate::groups::GroupReader;
 use crate::groups::elect::{Bid, Contest, Elected, best};
 use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Criterion, Group};
-use crate::groups::tally::{Electorate, PollBlock, Tally};
+use crate::groups::tally::{Answer, Electorate, PollBlock, Tally};
 use crate::groups::voters::PollMemory;
 use crate::level::Rule;
 
@@ -36,14 +36,11 @@ impl<'a> GroupReader<'a> {
     }
 
     fn is_unwanted(&self, group: &Group, node: &NodeName) -> bool {
-        let pending = group.pending.as_ref();
         let admission = self.sessions.node(node).map(|node| node.admission);
         let is_closed = admission.is_some_and(|admission| admission != NodeAdmission::Open)
             || self.nodes.steps.is_barred(node, &group.key.name);
-        pending.is_none_or(|pending| pending.to.as_ref() != Some(node))
-            && (is_closed
-                || group.cooldown(node).is_some()
-                || pending.is_some_and(|pending| pending.from.as_ref() == Some(node)))
+        group.pending_to() != Some(node)
+            && (is_closed || group.cooldown(node).is_some() || group.pending_from() == Some(node))
     }
 
     /// Why a group's poll elects nobody, if it polls.
@@ -127,6 +124,11 @@ impl Poll<'_> {
         bids.any(|bid| bid.node == *node && tally.position(bid.session) == Some(tally.highest()))
     }
 
+    /// The bid of an answer's contender, in case no other has its data.
+    pub(super) fn bid_with_only_copy(&self, answer: &Answer) -> Option<Bid> {
+        self.contest.bid(answer.session, Purpose::LeadWithOnlyCopy)
+    }
+
     /// The successor of the handover that has ended in this poll.
     fn heir(&self) -> Option<&NodeName> {
         self.memory?.heir.as_ref()
@@ -155,11 +157,8 @@ impl Poll<'_> {
         if let Some(heir) = self.awaited_heir(&others)? {
             return Ok(Some(heir));
         }
-        let reached = |session| {
-            others
-                .position(session)
-                .filter(|at| *at == others.highest())
-        };
+        let highest = others.highest();
+        let reached = |session| others.position(session).filter(|at| *at == highest);
         Ok(self.contest.freshest(false, reached))
     }
 
@@ -177,17 +176,10 @@ impl Poll<'_> {
     /// The successor that a handover chose, if it has the newest data. It and an operator's choice
     /// are waited for until the deadline.
     fn awaited_heir(&self, tally: &Tally) -> Result<Option<Elected>, PollBlock> {
-        let ordered = self
-            .contest
-            .group
-            .pending
-            .as_ref()
-            .and_then(|pending| pending.to.as_ref());
+        let ordered = self.contest.group.pending_to();
         let heir = self.heir();
-        if ordered
-            .or(heir)
-            .is_some_and(|awaited| tally.silent.contains(awaited))
-        {
+        let awaited = ordered.or(heir);
+        if awaited.is_some_and(|node| tally.silent.contains(node)) {
             tally.await_others()?;
         }
         let mut bids = self.contest.bids_to_lead();
@@ -215,19 +207,14 @@ impl Poll<'_> {
         {
             return Ok(elected);
         }
-        let fresh = || {
-            tally
-                .answers
-                .iter()
-                .filter(|answer| is_fresh(answer.session))
-        };
-        let Some(first) = fresh().next() else {
+        let answers = tally.answers.iter();
+        let fresh = answers.filter(|answer| is_fresh(answer.session));
+        let Some(first) = fresh.clone().next() else {
             let released = released.unwrap_or(0);
             return Err(PollBlock::Behind { released });
         };
         tally.await_others()?;
-        let bids = fresh()
-            .filter_map(|answer| self.contest.bid(answer.session, Purpose::LeadWithOnlyCopy));
+        let bids = fresh.filter_map(|answer| self.bid_with_only_copy(answer));
         let (bid, _) = best(bids.collect(), &group.key.name)
             .ok_or_else(|| PollBlock::Unelectable(first.node.clone()))?;
         Ok((bid, Criterion::Position))
@@ -256,10 +243,8 @@ impl Contest<'_> {
         } else {
             // A node that is to hand over must lose ties, or it would be asked again for ever.
             let leaving = group
-                .pending
-                .as_ref()
-                .and_then(|pending| pending.from.as_ref());
-            let leaving = leaving.filter(|_| self.now.has(Rule::LeavingNodeLosesTies));
+                .pending_from()
+                .filter(|_| self.now.has(Rule::LeavingNodeLosesTies));
             for bid in &mut bids {
                 bid.last &= Some(&bid.node) == leaving;
             }
@@ -267,12 +252,8 @@ impl Contest<'_> {
         };
         // An ordered transfer may name any contender that has reached the released position, if no
         // data go beyond it.
-        let named = pool
-            .iter()
-            .find(|bid| is_complete && bid.is_ordered())
-            .cloned();
-        if let Some(named) = named {
-            return Some((named, Criterion::Ordered));
+        if let Some(named) = pool.iter().find(|bid| is_complete && bid.is_ordered()) {
+            return Some((named.clone(), Criterion::Ordered));
         }
         // Positions count before limits and cool-downs (protocol, section 4): a contender whose
         // node is merely full leads if it has data that nobody else has. After a release at a known
@@ -295,15 +276,9 @@ impl Contest<'_> {
         };
         let fresh: Vec<_> = source.into_iter().filter(is_fresh).collect();
         let is_alone = fresh.len() == 1 && count > 1;
-        best(fresh, &group.key.name).map(|(bid, criterion)| {
-            (
-                bid,
-                if is_alone {
-                    Criterion::Position
-                } else {
-                    criterion
-                },
-            )
-        })
+        match best(fresh, &group.key.name)? {
+            (bid, _) if is_alone => Some((bid, Criterion::Position)),
+            elected => Some(elected),
+        }
     }
 }

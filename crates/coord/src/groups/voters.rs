@@ -76,12 +76,10 @@ impl PollMemory {
 
     /// A newcomer takes the place of the node that left first, so changing names add no voters.
     fn note_contenders(&mut self, nodes: Vec<NodeName>, now: ClusterTime) {
-        for voter in self
-            .voters
-            .iter_mut()
-            .filter(|voter| nodes.contains(&voter.node))
-        {
-            voter.seen_at = now;
+        for voter in &mut self.voters {
+            if nodes.contains(&voter.node) {
+                voter.seen_at = now;
+            }
         }
         for node in nodes {
             if self.voters.iter().any(|voter| voter.node == node) {
@@ -176,7 +174,7 @@ impl<'a> GroupReader<'a> {
         let mut silent = self.groups.poll_memory(group.id)?.silent.iter();
         let follows =
             |id: &&SessionId| group.contenders.contains_key(id) && group.holder() != Some(**id);
-        self.sessions.get(*silent.find(follows)?)?.node.as_ref()
+        self.sessions.node_name(*silent.find(follows)?)
     }
 
     pub(super) fn contending_nodes(self, group: &'a Group) -> impl Iterator<Item = &'a NodeName> {

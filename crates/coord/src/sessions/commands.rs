@@ -116,6 +116,12 @@ impl SessionStore {
         key
     }
 
+    /// A node that an order names.
+    pub(crate) fn find_node(&self, name: &NodeName) -> Result<&Node, Rejection> {
+        self.node(name)
+            .ok_or_else(|| Rejection::UnknownNode { node: name.clone() })
+    }
+
     /// The node of a session that lives and is not revoked.
     pub(crate) fn node_of(&self, key: SessionKey) -> Result<NodeName, Rejection> {
         let node = self.unrevoked(key)?.node.clone();
