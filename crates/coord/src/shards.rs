@@ -91,10 +91,11 @@ impl Replica {
 
     /// Whether it was complete at some time.
     pub(crate) fn has_data(&self) -> bool {
-        !matches!(
-            self.phase,
-            ReplicaPhase::Planned | ReplicaPhase::Loading { .. }
-        )
+        self.is_told() && !self.is_loading()
+    }
+
+    fn is_loading(&self) -> bool {
+        matches!(self.phase, ReplicaPhase::Loading { .. })
     }
 
     /// Whether its node knows of it.
@@ -129,6 +130,10 @@ impl Shard {
         wanted.map(|replica| &replica.node)
     }
 
+    fn wants(&self, node: &NodeName) -> bool {
+        self.wanted().any(|wanted| wanted == node)
+    }
+
     /// Whether a replica is being added or removed, or the shard is merging.
     #[must_use]
     pub fn is_moving(&self) -> bool {
@@ -142,6 +147,26 @@ impl Shard {
 
     fn replica_on(&self, node: &NodeName) -> Option<&Replica> {
         self.replicas.iter().find(|replica| replica.node == *node)
+    }
+
+    fn phase_on(&self, node: &NodeName) -> Option<ReplicaPhase> {
+        Some(self.replica_on(node)?.phase)
+    }
+
+    fn set_phase(&mut self, node: &NodeName, phase: ReplicaPhase) {
+        let mut replicas = self.replicas.iter_mut();
+        let replica = replicas.find(|replica| replica.node == *node);
+        replica.expect("the caller found the replica").phase = phase;
+    }
+
+    fn add_replica(&mut self, node: &NodeName, phase: ReplicaPhase) {
+        let node = node.clone();
+        self.replicas.push(Replica { node, phase });
+    }
+
+    fn replicas_in(&self, phase: ReplicaPhase) -> impl Iterator<Item = &Replica> {
+        let replicas = self.replicas.iter();
+        replicas.filter(move |replica| replica.phase == phase)
     }
 }
 
@@ -318,6 +343,28 @@ impl ShardStore {
         hosts.map(|(name, host)| (name, host.as_ref()))
     }
 
+    fn hosts_of<'a>(
+        &'a self,
+        set: &GroupName,
+    ) -> impl Iterator<Item = (&'a NodeName, &'a ShardHost)> {
+        self.hosts()
+            .filter(move |(_, host)| host.sets.contains(set))
+    }
+
+    fn is_drained(&self, node: &NodeName) -> bool {
+        self.hosts.get(node).is_some_and(|host| host.is_drained)
+    }
+
+    fn is_away(&self, node: &NodeName) -> bool {
+        let host = self.hosts.get(node);
+        host.is_some_and(|host| host.away_since.is_some())
+    }
+
+    fn find_set(&self, set: &GroupName) -> Result<&ShardSet, Rejection> {
+        let found = self.sets.get(set).map(Arc::as_ref);
+        found.ok_or_else(|| Rejection::UnknownShards { set: set.clone() })
+    }
+
     /// How many shards have a move, a split or a merge under way.
     #[must_use]
     pub fn moving_count(&self) -> usize {
@@ -370,6 +417,16 @@ impl<'a> ShardReader<'a> {
         Ok((id, shard))
     }
 
+    fn name_of(&self, id: GroupId) -> &'a GroupName {
+        &self.groups.by_id(id).key.name
+    }
+
+    /// The shard that this one splits from.
+    fn parent_of(&self, id: GroupId) -> Option<GroupId> {
+        let parent = self.shards.by_id[&id].split_from.as_ref()?;
+        self.groups.id_of(parent)
+    }
+
     /// How many others must be able to lead a group before one of its nodes goes down for a while. A
     /// shard keeps most of its replicas: without them many stores take no writes.
     pub(crate) fn others_needed(&self, name: &GroupName) -> usize {
@@ -383,11 +440,7 @@ impl<'a> ShardReader<'a> {
             let quorum = (acks + 1).max(size.saturating_sub(acks));
             quorum.min(size - 1).max(1)
         };
-        let sets = self
-            .shards
-            .membership_of(id)
-            .into_iter()
-            .flat_map(|set| set.sets());
+        let sets = self.shards.replica_sets_of(id);
         let needs = sets.map(|set| needed(replicas.max(set.members.len()), set.acks as usize));
         needs
             .max()
@@ -432,8 +485,8 @@ impl<'a> ShardReader<'a> {
         session: SessionKey,
         known: Revision,
     ) -> Result<ShardAssignments, Rejection> {
-        let found = self.sessions.find(session)?;
-        let node = found.node.as_ref().ok_or(Rejection::NotANode {
+        let node = self.sessions.find(session)?.node.as_ref();
+        let node = node.ok_or(Rejection::NotANode {
             session: session.id,
         })?;
         let (mut hosted, mut others) = (Vec::new(), Vec::new());
@@ -441,9 +494,7 @@ impl<'a> ShardReader<'a> {
             let (shard, group) = (&self.shards.by_id[&id], self.groups.by_id(id));
             let name = &group.key.name;
             let told = shard.replicas.iter().filter(|replica| replica.is_told());
-            let own = told.clone().find(|replica| replica.node == *node);
-
-            let Some(own) = own else {
+            let Some(own) = told.clone().find(|replica| replica.node == *node) else {
                 // Level 2 keeps no orders, so there the absence has to do.
                 let is_ordered = !self.now.has(Rule::ExplicitDeletions)
                     || shard.replica_on(node).is_none()
@@ -459,7 +510,7 @@ impl<'a> ShardReader<'a> {
                 slots: shard.slots,
                 nodes: told.map(|replica| replica.node.clone()).collect(),
                 is_new: shard.split_from.is_none() && !group.was_led(),
-                loads: matches!(own.phase, ReplicaPhase::Loading { .. }),
+                loads: own.is_loading(),
                 split_from: shard.split_from.clone(),
                 merges_into: shard.merges_into.clone(),
             });

@@ -114,6 +114,16 @@ impl GroupWriter<'_> {
         done()
     }
 
+    /// Orders a handover, and says whether that was accepted.
+    pub(crate) fn hand_over(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: &GroupName,
+        to: Option<&NodeName>,
+    ) -> bool {
+        self.transfer(cx, name, to, TransferMode::Handover).is_ok()
+    }
+
     pub(crate) fn abort_transfer(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Outcome {
         let id = self.groups.find(name)?;
         if self.shards.is_moving(id) {

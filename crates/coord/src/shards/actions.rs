@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_types::{
     ClusterTime, ElectionPolicy, GroupName, NAME_BYTES_MAX, NodeAdmission, NodeName, Phase,
-    Revision, SetChange, TransferMode,
+    Revision,
 };
 use serde::{Deserialize, Serialize};
 
@@ -108,19 +108,15 @@ impl ShardAction {
 }
 
 impl ShardStore {
-    /// The position and phase of a node's replica, at a level that has planners.
-    pub(super) fn planned_replica(
+    /// The phase of a node's replica, at a level that has planners.
+    pub(super) fn planned_phase(
         &self,
         now: Now,
         id: GroupId,
         node: &NodeName,
-    ) -> Option<(usize, ReplicaPhase)> {
+    ) -> Option<ReplicaPhase> {
         let shard = self.by_id.get(&id).filter(|_| now.has(Rule::Planners))?;
-        let at = shard
-            .replicas
-            .iter()
-            .position(|replica| replica.node == *node)?;
-        Some((at, shard.replicas[at].phase))
+        shard.phase_on(node)
     }
 }
 
@@ -134,11 +130,8 @@ impl ShardReader<'_> {
         };
         let is_unsure = self.leader_of(id).is_none() && self.groups.by_id(id).was_led()
             || self.shards.sets[&shard.set].is_restored;
-        let is_named = |node: &NodeName| {
-            membership.set.member_on(node).is_some()
-                || matches!(&membership.change, Some((SetChange::Members(next), _))
-                    if next.member_on(node).is_some())
-        };
+        let is_named =
+            |node| (self.shards.replica_sets_of(id)).any(|set| set.member_on(node).is_some());
         // After an accepted loss the other survivors are no members, but may have every write.
         let is_short = membership.set.members.len() < shard.wanted().count();
         let is_spare = |node: &NodeName| is_short && self.standing_copy(id, node).is_some();
@@ -169,10 +162,7 @@ impl ShardReader<'_> {
             host(node).is_some_and(|host| host.sets.contains(&shard.set) && host.is_open(spec))
                 && self.nodes.may_host_set(node, &shard.set)
                 && is_spread(node)
-                && !shard
-                    .replicas
-                    .iter()
-                    .any(|replica| replica.node == *node && replica.phase == ReplicaPhase::Leaving)
+                && shard.phase_on(node) != Some(ReplicaPhase::Leaving)
         };
         // During a split, only the shard's first nodes have its data.
         let may_lose = |node: &NodeName| {
@@ -181,9 +171,7 @@ impl ShardReader<'_> {
         };
         is_enough
             && !self.is_pinned(id, shard)
-            && to
-                .iter()
-                .all(|node| shard.wanted().any(|other| other == node) || may_get(node))
+            && to.iter().all(|node| shard.wants(node) || may_get(node))
             && shard
                 .wanted()
                 .all(|node| to.contains(node) || may_lose(node))
@@ -237,10 +225,9 @@ impl ShardReader<'_> {
     /// Whether enough other replicas have caught up and can lead, so that a node may give up its
     /// own. A restored set gives up none: what it lists may be out of date.
     pub(super) fn has_enough_without(&self, id: GroupId, shard: &Shard, node: &NodeName) -> bool {
+        let group = self.groups.by_id(id);
         let can_lead = |replica: &&Replica| {
-            let facts = self
-                .group_reader()
-                .contender_on(self.groups.by_id(id), &replica.node);
+            let facts = self.group_reader().contender_on(group, &replica.node);
             facts.is_some_and(|facts| facts.may(Purpose::CoverForCopy))
         };
         let others = shard.replicas.iter().filter(|replica| {
@@ -255,34 +242,27 @@ impl ShardReader<'_> {
     }
 
     pub(super) fn is_open(&self, node: &NodeName) -> bool {
-        self.sessions
-            .node(node)
-            .is_some_and(|node| node.admission == NodeAdmission::Open)
+        self.sessions.has_admission(node, NodeAdmission::Open)
     }
 
     /// Whether a node still needs its copy of a shard to split the upper half off.
     fn is_splitting_on(&self, id: GroupId, node: &NodeName) -> bool {
         let linked = self.shards.index.linked_to(&self.groups.by_id(id).key.name);
         let mut halves = linked.map(|other| &self.shards.by_id[&other]);
-        let loads = |replica: &Replica| {
-            replica.node == *node && matches!(replica.phase, ReplicaPhase::Loading { .. })
-        };
-        halves.any(|half| half.split_from.is_some() && half.replicas.iter().any(loads))
+        let loads = |half: &Shard| half.replica_on(node).is_some_and(Replica::is_loading);
+        halves.any(|half| half.split_from.is_some() && loads(half))
     }
 
     /// The node that is to take over a merging shard, once both are on the same nodes.
     pub(super) fn merge_leader(&self, name: &GroupName) -> Option<NodeName> {
         let leader = |name: &GroupName| {
-            let group = self
-                .groups
-                .get(name)
-                .filter(|group| group.phase == Phase::Active)?;
-            group.tenure.as_ref()?.node.clone()
+            let group = self.groups.get(name)?;
+            group.holder_node().filter(|_| group.phase == Phase::Active)
         };
         let shard = self.shard(name)?;
         let to = leader(shard.merges_into.as_ref()?)?;
         (shard.is_hosted() && self.groups.get(name)?.pending.is_none() && leader(name)? != to)
-            .then_some(to)
+            .then(|| to.clone())
     }
 }
 
@@ -296,19 +276,13 @@ impl ShardWriter<'_> {
         let is_taken = match action {
             ShardAction::Assign { shard, from, to } => self.assign(cx, shard, from, to),
             ShardAction::Replica { shard, node, step } => self.step_replica(cx, shard, node, *step),
-            ShardAction::Unite { shard } => self.reader().merge_leader(shard).is_some_and(|to| {
-                self.group_writer()
-                    .transfer(cx, shard, Some(&to), TransferMode::Handover)
-                    .is_ok()
-            }),
+            ShardAction::Unite { shard } => {
+                let to = self.reader().merge_leader(shard);
+                to.is_some_and(|to| self.group_writer().hand_over(cx, shard, Some(&to)))
+            }
             ShardAction::CancelMerge { shard } => self.cancel_merge(cx, shard),
             ShardAction::ForgetHost { node } => {
-                let is_away = self
-                    .shards
-                    .hosts
-                    .get(node)
-                    .is_some_and(|host| host.away_since.is_some());
-                let is_idle = is_away && !self.shards.index.has_replicas(node);
+                let is_idle = self.shards.is_away(node) && !self.shards.index.has_replicas(node);
                 if is_idle {
                     Arc::make_mut(self.shards).forget_host(node);
                 }
@@ -379,12 +353,9 @@ impl ShardWriter<'_> {
                 since: self.now.time,
             }),
             ReplicaStep::Retire | ReplicaStep::Remove => {
-                if let Some((session, _)) = self.reader().standing_for(id, node) {
-                    self.group_writer().withdraw(cx, session, id);
-                }
-                self.reader()
-                    .standing_for(id, node)
-                    .map(|_| ReplicaPhase::Leaving)
+                self.withdraw_node(cx, id, node);
+                let still_stands = self.reader().standing_for(id, node).is_some();
+                still_stands.then_some(ReplicaPhase::Leaving)
             }
             ReplicaStep::Keep => {
                 self.group_writer().keep_contender(cx, id, node);
@@ -404,17 +375,21 @@ impl ShardWriter<'_> {
         true
     }
 
+    pub(super) fn withdraw_node(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
+        if let Some((session, _)) = self.reader().standing_for(id, node) {
+            self.group_writer().withdraw(cx, session, id);
+        }
+    }
+
     /// A node contends for a group. If that is a shard which it was loading, it has caught up.
     ///
     /// This cannot wait for the planner: the node may be elected at once and take writes, and a
     /// replica that counts as loading may be dropped.
     pub(super) fn on_contending(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
         self.stop_leaving(cx, id, node);
-        match self.shards.planned_replica(self.now, id, node) {
-            Some((at, ReplicaPhase::Loading { .. })) if !self.shards.has_replica_set(id) => {
-                self.edit_shard(cx, id, |shard| {
-                    shard.replicas[at].phase = ReplicaPhase::Hosted;
-                });
+        match self.shards.planned_phase(self.now, id, node) {
+            Some(ReplicaPhase::Loading { .. }) if !self.shards.has_replica_set(id) => {
+                self.edit_shard(cx, id, |shard| shard.set_phase(node, ReplicaPhase::Hosted));
                 self.finish_split(cx, id);
             }
             // Routes list its addresses.
@@ -426,10 +401,8 @@ impl ShardWriter<'_> {
     /// Makes a leaving replica surplus again, because its node contends or withdraws by itself.
     /// Otherwise `Keep` could undo the node's own withdrawal.
     pub(crate) fn stop_leaving(&mut self, cx: &mut Context<'_>, id: GroupId, node: &NodeName) {
-        if let Some((at, ReplicaPhase::Leaving)) = self.shards.planned_replica(self.now, id, node) {
-            self.edit_shard(cx, id, |shard| {
-                shard.replicas[at].phase = ReplicaPhase::Surplus;
-            });
+        if self.shards.is_leaving(self.now, id, node) {
+            self.edit_shard(cx, id, |shard| shard.set_phase(node, ReplicaPhase::Surplus));
             self.request_placement(cx, &self.shards.by_id[&id].set.clone(), Trigger::Hosts);
         }
     }
@@ -438,10 +411,8 @@ impl ShardWriter<'_> {
     /// all. This cannot wait for the planner: the release elects the next leader.
     pub(crate) fn keep_needed_leader(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let group = self.groups.by_id(id);
-        let leader = group.holder_node();
-        if let Some(node) = leader
-            .filter(|node| self.shards.is_leaving(self.now, id, node))
-            .cloned()
+        if let Some(node) = group.holder_node().cloned()
+            && self.shards.is_leaving(self.now, id, &node)
         {
             self.step_replica(cx, &group.key.name.clone(), &node, ReplicaStep::Keep);
         }
@@ -508,10 +479,7 @@ fn reassign(shard: &mut Shard, wanted: &[NodeName], needed: &[NodeName], now: Cl
     }
     for node in wanted {
         if shard.replica_on(node).is_none() {
-            shard.replicas.push(Replica {
-                node: node.clone(),
-                phase,
-            });
+            shard.add_replica(node, phase);
         }
     }
 }

@@ -31,15 +31,10 @@ impl ShardWriter<'_> {
 
 impl ShardStore {
     fn nodes_where(&self, id: GroupId, is_meant: fn(&Replica) -> bool) -> Vec<&NodeName> {
-        let replicas = self
-            .by_id
-            .get(&id)
-            .into_iter()
-            .flat_map(|shard| &shard.replicas);
-        replicas
-            .filter(|replica| is_meant(replica))
-            .map(|replica| &replica.node)
-            .collect()
+        let shard = self.by_id.get(&id).into_iter();
+        let replicas = shard.flat_map(|shard| &shard.replicas);
+        let meant = replicas.filter(|replica| is_meant(replica));
+        meant.map(|replica| &replica.node).collect()
     }
 }
 
@@ -82,18 +77,13 @@ impl ShardFacts for ShardStore {
 
     fn split_of(&self, id: GroupId) -> Option<(&GroupName, Vec<&NodeName>)> {
         let parent = self.by_id.get(&id)?.split_from.as_ref()?;
-        let is_loading = |replica: &Replica| matches!(replica.phase, ReplicaPhase::Loading { .. });
-        Some((parent, self.nodes_where(id, is_loading)))
+        Some((parent, self.nodes_where(id, Replica::is_loading)))
     }
 
     fn electorate(&self, group: &Group) -> Option<Electorate<'_>> {
         let shard = self.by_id.get(&group.id)?;
-        let nodes = |is_meant| {
-            self.nodes_where(group.id, is_meant)
-                .into_iter()
-                .cloned()
-                .collect()
-        };
+        let nodes =
+            |is_meant| Vec::from_iter(self.nodes_where(group.id, is_meant).into_iter().cloned());
         Some(match self.membership_of(group.id) {
             None => Electorate::Nodes {
                 voters: nodes(Replica::has_data),
@@ -118,14 +108,10 @@ impl ShardFacts for ShardStore {
 
     fn copy_of(&self, id: GroupId, node: &NodeName, session: SessionId) -> Option<CopyFacts> {
         let membership = self.membership_of(id)?;
-        let standing = membership.standing.get(node);
-        let data = standing
-            .filter(|standing| standing.session == session)?
-            .data;
-        let is_member = membership
-            .set
-            .member_on(node)
-            .is_some_and(|member| member.data == data);
+        let standing = membership.standing.get(node)?;
+        let data = (standing.session == session).then_some(standing.data)?;
+        let member = membership.set.member_on(node);
+        let is_member = member.is_some_and(|member| member.data == data);
         Some(CopyFacts { data, is_member })
     }
 
@@ -152,10 +138,7 @@ impl ShardFacts for ShardStore {
     }
 
     fn is_leaving(&self, now: Now, id: GroupId, node: &NodeName) -> bool {
-        matches!(
-            self.planned_replica(now, id, node),
-            Some((_, ReplicaPhase::Leaving))
-        )
+        self.planned_phase(now, id, node) == Some(ReplicaPhase::Leaving)
     }
 
     fn is_unsteady(&self, now: Now, node: &NodeName) -> bool {

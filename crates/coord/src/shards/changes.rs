@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use quorate_types::{
     Cause, ClusterTime, FencingToken, GroupName, Member, NodeName, Phase, ReplicaSet, Revision,
-    SessionId, SetChange, Slots, TransferMode,
+    SessionId, SetChange, Slots,
 };
 use serde::{Deserialize, Serialize};
 
@@ -61,8 +61,7 @@ impl ShardStore {
 impl<'a> ShardReader<'a> {
     pub(super) fn leader_of(&self, id: GroupId) -> Option<&'a NodeName> {
         let group = self.groups.by_id(id);
-        let tenure = group.tenure.as_ref().filter(|_| group.phase.is_believed());
-        tenure?.node.as_ref()
+        group.holder_node().filter(|_| group.phase.is_believed())
     }
 
     /// `acks` follows the spec only once the set has its size. On the way it is a majority of the
@@ -70,23 +69,18 @@ impl<'a> ShardReader<'a> {
     fn next_set(&self, id: GroupId, members: Vec<Member>) -> ReplicaSet {
         let shard = &self.shards.by_id[&id];
         let spec = &self.shards.sets[&shard.set].spec;
-        let current = self
-            .shards
-            .membership_of(id)
-            .map_or(0, |membership| membership.set.acks);
+        let membership = self.shards.membership_of(id);
+        let current = membership.map_or(0, |membership| membership.set.acks);
         let (wanted, size) = (spec.acks(), spec.replicas as usize);
         // Count only members that stay, or a move's outgoing copy would raise `acks` for good.
-        let staying =
-            (members.iter()).filter(|member| shard.wanted().any(|node| *node == member.node));
+        let staying = members.iter().filter(|member| shard.wants(&member.node));
         let acks = match (wanted.cmp(&current), staying.count(), members.len()) {
             (Ordering::Greater, staying, _) if staying < size => {
                 (staying as u32 / 2).clamp(current, wanted)
             }
             (Ordering::Less, _, all) if all > size => {
-                let live = members
-                    .iter()
-                    .filter(|member| self.stands(id, member))
-                    .count();
+                let is_live = |member: &&Member| self.stands(id, member);
+                let live = members.iter().filter(is_live).count();
                 ((all / 2).min(live.saturating_sub(1)) as u32).clamp(wanted, current)
             }
             _ => wanted,
@@ -98,7 +92,7 @@ impl<'a> ShardReader<'a> {
     fn loaded_copy(&self, id: GroupId, replica: &Replica) -> Option<Member> {
         let node = &replica.node;
         let copy = self.standing_copy(id, node).filter(|copy| copy.is_loaded)?;
-        let fits = matches!(replica.phase, ReplicaPhase::Loading { .. })
+        let fits = replica.is_loading()
             && self.leader_of(id) != Some(node)
             // A step that has wiped a member may wait for its repair.
             && (!self.nodes.facts(node).steps().is_restarting || self.shards.membership_of(id)?.set.member_on(node).is_some());
@@ -116,10 +110,8 @@ impl<'a> ShardReader<'a> {
             members.extend(added);
             self.change_to(id, members)
         };
-        let all = shard
-            .replicas
-            .iter()
-            .filter_map(|replica| self.loaded_copy(id, replica));
+        let replicas = shard.replicas.iter();
+        let all = replicas.filter_map(|replica| self.loaded_copy(id, replica));
         with(vec![self.loaded_copy(id, shard.replica_on(node)?)?]).or_else(|| with(all.collect()))
     }
 
@@ -161,18 +153,14 @@ impl<'a> ShardReader<'a> {
 
     /// The copies of a new half, once all stand.
     fn first_set_of_half(&self, parent: GroupId, half: GroupId) -> Option<ReplicaSet> {
-        let members = self.shards.by_id[&half]
-            .replicas
-            .iter()
-            .filter_map(|replica| {
-                let data = self.standing_copy(half, &replica.node)?.data;
-                let node = replica.node.clone();
-                Some(Member { node, data })
-            });
-        let set = ReplicaSet::new(
-            members.collect(),
-            self.shards.membership_of(parent)?.set.acks,
-        );
+        let replicas = &self.shards.by_id[&half].replicas;
+        let members = replicas.iter().filter_map(|replica| {
+            let data = self.standing_copy(half, &replica.node)?.data;
+            let node = replica.node.clone();
+            Some(Member { node, data })
+        });
+        let acks = self.shards.membership_of(parent)?.set.acks;
+        let set = ReplicaSet::new(members.collect(), acks);
         set.member_on(self.leader_of(parent)?)?;
         let fits = self.can_take_keys(parent, half, &set) && !self.would_lack_leader(half);
         fits.then_some(set)
@@ -181,23 +169,17 @@ impl<'a> ShardReader<'a> {
     /// Whether a shard's open nodes may lead all their shards that have no leader, and `more`.
     pub(super) fn has_room_to_lead(&self, shard: &Shard, more: usize) -> bool {
         let mut room = 0;
-        for node in shard
-            .wanted()
-            .filter(|node| self.is_open(node))
-            .filter_map(|node| self.sessions.node(node))
-        {
+        let open = shard.wanted().filter(|node| self.is_open(node));
+        for node in open.filter_map(|node| self.sessions.node(node)) {
             if node.spec.max_tenures == 0 {
                 return true;
             }
             room += (node.spec.max_tenures).saturating_sub(node.load.tenures + node.load.incoming);
         }
-        let theirs = shard
-            .wanted()
-            .flat_map(|node| self.shards.index.on_node(node));
-        let unled: BTreeSet<_> = theirs
-            .filter(|id| self.groups.by_id(*id).holder().is_none())
-            .collect();
-        room as usize >= unled.len() + more
+        let index = &self.shards.index;
+        let theirs = shard.wanted().flat_map(|node| index.on_node(node));
+        let unled = theirs.filter(|id| self.groups.by_id(*id).holder().is_none());
+        room as usize >= BTreeSet::from_iter(unled).len() + more
     }
 
     /// Whether the slots of a split's new half would have no leader.
@@ -236,33 +218,21 @@ impl<'a> ShardReader<'a> {
                 replica.is_none_or(|replica| !replica.is_wanted())
             }
         };
-        let kept = members
-            .iter()
-            .filter(|member| !is_lost(member))
-            .cloned()
-            .collect();
-        let mut sets = [members, kept]
-            .into_iter()
-            .map(|members| self.next_set(id, members));
-        let next = sets.find(|set| !self.lacks_copies(id, set));
+        let mut kept = members.clone();
+        kept.retain(|member| !is_lost(member));
+        let sets = [members, kept].map(|members| self.next_set(id, members));
+        let next = sets.into_iter().find(|set| !self.lacks_copies(id, set));
         next.map(SetChange::Members)
     }
 
     /// Whether the leader cannot confirm the change as things stand.
     pub(super) fn is_change_hopeless(&self, id: GroupId) -> bool {
-        match self
-            .shards
-            .membership_of(id)
-            .and_then(|membership| membership.change.as_ref())
-        {
+        match self.shards.change_of(id) {
             Some((SetChange::Members(next), _)) => self.lacks_copies(id, next),
             Some((SetChange::Give { to, token, .. }, _)) => {
                 self.receiver(&to.name, *token).is_none_or(|other| {
-                    let set = self
-                        .shards
-                        .membership_of(other)
-                        .map(|membership| &membership.set);
-                    set.is_none_or(|set| !self.can_take_keys(id, other, set))
+                    let taker = self.shards.membership_of(other);
+                    taker.is_none_or(|taker| !self.can_take_keys(id, other, &taker.set))
                 })
             }
             _ => false,
@@ -272,12 +242,7 @@ impl<'a> ShardReader<'a> {
     /// The shard that gives slots away in the split that makes this shard, or the merge that ends
     /// it.
     pub(super) fn giver_for(&self, id: GroupId) -> Option<GroupId> {
-        let shard = &self.shards.by_id[&id];
-        let parent = shard
-            .split_from
-            .as_ref()
-            .and_then(|name| self.groups.id_of(name));
-        parent.or(shard.merges_into.as_ref().map(|_| id))
+        self.parent_of(id).or(self.shards.merges(id).then_some(id))
     }
 
     /// Whether a shard's split or merge is overdue or has failed too often, or a restore has made
@@ -339,18 +304,13 @@ impl ShardWriter<'_> {
 
     fn hand_over(&mut self, cx: &mut Context<'_>, id: GroupId, to: &NodeName) -> bool {
         let (shard, group) = (&self.shards.by_id[&id], self.groups.by_id(id));
-        let leader = self
-            .reader()
-            .leader_of(id)
-            .and_then(|node| shard.replica_on(node));
+        let leader = self.reader().leader_of(id);
+        let leader = leader.and_then(|node| shard.replica_on(node));
         let fits = group.phase == Phase::Active
             && group.pending.is_none()
             && leader.is_some_and(|replica| !replica.is_wanted() && replica.node != *to);
         let name = group.key.name.clone();
-        fits && (self
-            .group_writer()
-            .transfer(cx, &name, Some(to), TransferMode::Handover))
-        .is_ok()
+        fits && self.group_writer().hand_over(cx, &name, Some(to))
     }
 
     fn begin_giving(
@@ -371,10 +331,7 @@ impl ShardWriter<'_> {
                 && receiver.is_hosted()
                 // It would be cancelled and retried, and each try copies the whole shard.
                 && self.reader().can_take_keys(id, other, &self.shards.membership_of(other)?.set);
-            (
-                is_united.then_some(giver.slots)?,
-                self.groups.by_id(other).token_last,
-            )
+            is_united.then_some((giver.slots, self.groups.by_id(other).token_last))?
         } else if receiver.split_from.as_ref() == Some(&self.groups.by_id(id).key.name) {
             let (slots, set) = (receiver.slots, self.reader().first_set_of_half(id, other)?);
             self.edit_membership(cx, other, |membership| membership.set = set);
@@ -412,11 +369,7 @@ impl ShardWriter<'_> {
 
     /// Withdraws the pending change. A confirmation that is on its way then names an old version.
     pub(super) fn drop_change(&mut self, cx: &mut Context<'_>, id: GroupId) -> bool {
-        let Some((change, _)) = self
-            .shards
-            .membership_of(id)
-            .and_then(|membership| membership.change.clone())
-        else {
+        let Some((change, _)) = self.shards.change_of(id).cloned() else {
             return false;
         };
         let version = self.now.revision_next();
@@ -449,15 +402,10 @@ impl ShardWriter<'_> {
     }
 
     pub(super) fn cancel_split(&mut self, cx: &mut Context<'_>, half: GroupId) -> bool {
-        let shard = &self.shards.by_id[&half];
-        let Some(parent) = shard
-            .split_from
-            .as_ref()
-            .and_then(|name| self.groups.id_of(name))
-        else {
+        let Some(parent) = self.reader().parent_of(half) else {
             return false;
         };
-        let set = shard.set.clone();
+        let set = self.shards.by_id[&half].set.clone();
         self.drop_change(cx, parent);
         self.end_shard(cx, half);
         self.request_placement(cx, &set, Trigger::Hosts);
@@ -472,10 +420,8 @@ impl ShardWriter<'_> {
         session: SessionId,
         version: Revision,
     ) {
-        let current = self
-            .shards
-            .membership_of(id)
-            .filter(|membership| membership.version == version);
+        let membership = self.shards.membership_of(id);
+        let current = membership.filter(|membership| membership.version == version);
         let change = current.and_then(|membership| membership.change.clone());
         match change.filter(|_| self.groups.by_id(id).holder() == Some(session)) {
             Some((SetChange::Members(next), _)) => {
@@ -518,11 +464,7 @@ impl ShardWriter<'_> {
         taker: GroupId,
         slots: Slots,
     ) {
-        let epoch = |id| {
-            self.shards
-                .membership_of(id)
-                .map_or(0, |membership| membership.epoch)
-        };
+        let epoch = |id| self.shards.epoch_of(id);
         let (epoch, version) = (epoch(giver).max(epoch(taker)) + 1, self.now.revision_next());
         let set = self.shards.by_id[&giver].set.clone();
         let is_split = self.shards.by_id[&taker].split_from.is_some();

@@ -74,22 +74,15 @@ impl Subcommand for ShardCommand {
         match self {
             Self::Planned(_) | Self::HostReplicas { .. } | Self::Report { .. } => None,
             Self::Resize(resize) => {
-                let Resize {
+                let Resize { set, node, .. } = resize.clone();
+                let subjects = vec![Subject::Group(set.clone()), Subject::Node(node.clone())];
+                let what = Message::ResizeSet {
                     set,
                     node,
-                    is_added,
-                    replicas,
-                } = resize.clone();
-                let subjects = vec![Subject::Group(set.clone()), Subject::Node(node.clone())];
-                Some((
-                    Message::ResizeSet {
-                        set,
-                        node,
-                        is_added,
-                        replicas,
-                    },
-                    subjects,
-                ))
+                    is_added: resize.is_added,
+                    replicas: resize.replicas,
+                };
+                Some((what, subjects))
             }
             Self::AcceptLoss { name, .. } => {
                 let subjects = vec![Subject::Group(name.clone())];

@@ -109,8 +109,7 @@ impl ShardReader<'_> {
     /// The leader of a splitting shard, with the token under which it fills the new half.
     fn filler(&self, parent: &GroupName) -> Option<ShardLeader> {
         let id = self.groups.id_of(parent)?;
-        let Some((SetChange::Give { token, .. }, _)) = &self.shards.membership_of(id)?.change
-        else {
+        let (SetChange::Give { token, .. }, _) = self.shards.change_of(id)? else {
             return None;
         };
         let mut leader = self.shard_leader(id)?;
@@ -141,10 +140,8 @@ impl ShardWriter<'_> {
         let hosting = self.sets_mut().hosting.entry(node.clone()).or_default();
         hosting.push(set.clone());
         cx.changed = true;
-        for directive in self
-            .reader()
-            .directives_in_force(node, std::slice::from_ref(set))
-        {
+        let sets = std::slice::from_ref(set);
+        for directive in self.reader().directives_in_force(node, sets) {
             self.direct_node(cx, node, directive);
         }
     }
@@ -184,10 +181,8 @@ impl ShardWriter<'_> {
 
     /// Makes the directives that follow from an edit of a shard.
     pub(super) fn direct_changes(&mut self, cx: &mut Context<'_>, id: GroupId, before: &Shard) {
-        let (after, has_set) = (
-            Arc::clone(&self.shards.by_id[&id]),
-            self.shards.has_replica_set(id),
-        );
+        let after = Arc::clone(&self.shards.by_id[&id]);
+        let has_set = self.shards.has_replica_set(id);
         for replica in &before.replicas {
             if after.replica_on(&replica.node).is_none() && (has_set || replica.is_told()) {
                 self.order_deletion(cx, id, &replica.node);
@@ -232,9 +227,7 @@ impl ShardWriter<'_> {
         self.edit_membership(cx, id, |membership| {
             membership.standing.remove(node);
         });
-        if let Some((session, _)) = self.reader().standing_for(id, node) {
-            self.group_writer().withdraw(cx, session, id);
-        }
+        self.withdraw_node(cx, id, node);
         self.send_deletion(cx, node, &set, key);
     }
 

@@ -80,14 +80,10 @@ impl<'a> ShardReader<'a> {
     fn is_stuck(&self, id: GroupId, shard: &Shard, now: ClusterTime) -> bool {
         let replicas = || shard.replicas.iter();
         let is_stalled = |replica: &Replica| {
-            self.shards
-                .stuck_at(id, replica)
-                .is_some_and(|at| at <= now)
+            let stuck_at = self.shards.stuck_at(id, replica);
+            stuck_at.is_some_and(|at| at <= now)
         };
-        let change = self
-            .shards
-            .membership_of(id)
-            .and_then(|membership| membership.change.as_ref());
+        let change = self.shards.change_of(id);
         let is_blocked = |replica: &Replica| {
             replica.phase == ReplicaPhase::Surplus
                 && !self.has_enough_without(id, shard, &replica.node)
@@ -108,11 +104,7 @@ impl<'a> ShardReader<'a> {
         if self.shards.is_forming(id) {
             return None;
         }
-        let epoch = self
-            .shards
-            .membership_of(id)
-            .map_or(0, |membership| membership.epoch);
-        let mut route = Route::new(name.clone(), shard.slots, epoch);
+        let mut route = Route::new(name.clone(), shard.slots, self.shards.epoch_of(id));
         route.leader = self.shard_leader(id);
         for replica in shard.replicas.iter().filter(|replica| replica.has_data()) {
             if self.is_replica_ready(id, &replica.node)

@@ -49,54 +49,36 @@ impl ShardWriter<'_> {
         key: SessionKey,
         set: &GroupName,
     ) -> Result<(), Rejection> {
-        let session = self.sessions.unrevoked(key)?;
-        let (node, ttl_ms) = (session.node.clone(), session.ttl_ms);
-        let node = node.ok_or(Rejection::NotANode { session: key.id })?;
-        if !self.shards.sets.contains_key(set) {
-            return Err(Rejection::UnknownShards { set: set.clone() });
-        }
-        let spec = &self
-            .sessions
-            .node(&node)
-            .expect("a live session's node is filed")
-            .spec;
+        let node = self.sessions.node_of(key)?;
+        let ttl_ms = self.sessions.find(key)?.ttl_ms;
+        self.shards.find_set(set)?;
+        let spec = &self.sessions.filed_node(&node).spec;
         if self.now.has(Rule::SizeLimits) {
             // The host keeps a copy.
             let bytes = heap_bytes(&spec.labels);
             at_most(Quantity::HostLabelsSize, bytes, SPEC_BYTES_MAX)?;
         }
-        let known = self
-            .shards
-            .hosts
-            .get(&node)
-            .map(|host| host.as_ref().clone());
-        within(
-            Quantity::ShardHosts,
-            self.shards.hosts.len(),
-            0,
-            HOSTS_MAX - 1,
-        )
-        .or_else(|full| known.as_ref().map(|_| ()).ok_or(full))?;
+        let known = self.shards.hosts.get(&node).map(Arc::as_ref);
+        if known.is_none() {
+            let count = self.shards.hosts.len();
+            within(Quantity::ShardHosts, count, 0, HOSTS_MAX - 1)?;
+        }
+        let returns = self.shards.is_away(&node);
         let mut host = ShardHost {
-            sets: known
-                .as_ref()
-                .map(|host| host.sets.clone())
-                .unwrap_or_default(),
+            sets: known.map(|host| host.sets.clone()).unwrap_or_default(),
             labels: spec.labels.clone(),
             weight: spec.weight,
             away_since: None,
-            is_drained: known.as_ref().is_some_and(|host| host.is_drained),
+            is_drained: self.shards.is_drained(&node),
         };
-        if known.as_ref().is_some_and(|host| host.away_since.is_some()) {
+        if returns {
             host.sets.retain(|set| self.shards.sets.contains_key(set));
         }
         host.sets.insert(set.clone());
 
-        if known.as_ref() != Some(&host) {
+        if known != Some(&host) {
             // A return concerns all its sets: its offers for the others will change nothing.
-            let concerns_all = self.now.has(Rule::ReturnPlacesAllSets)
-                && known.is_some_and(|known| known.away_since.is_some());
-            let sets = if concerns_all {
+            let sets = if returns && self.now.has(Rule::ReturnPlacesAllSets) {
                 host.sets.clone()
             } else {
                 [set.clone()].into()

@@ -17,8 +17,8 @@ use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, done};
 use crate::shards::requests::Trigger;
 use crate::shards::{
-    REPLICAS_MAX, Replica, ReplicaPhase, SHARDS_MAX, Shard, ShardReader, ShardSet, ShardStore,
-    ShardWriter, cannot,
+    REPLICAS_MAX, ReplicaPhase, SHARDS_MAX, Shard, ShardReader, ShardSet, ShardStore, ShardWriter,
+    cannot,
 };
 
 fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
@@ -100,9 +100,7 @@ impl ShardReader<'_> {
             validate::group(&spec)?;
             bytes += alike.len() * heap_bytes(&spec);
             self.check_specs_size(bytes)?;
-            let names = alike
-                .iter()
-                .map(|id| self.groups.by_id(*id).key.name.clone());
+            let names = alike.iter().map(|id| self.name_of(*id).clone());
             updates.extend(names.map(|name| (name, Arc::clone(&spec))));
         }
         Ok(updates)
@@ -132,12 +130,8 @@ impl ShardReader<'_> {
     /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
     fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let found = self.find_settled(name)?;
-        match self
-            .nodes
-            .steps
-            .operation_on(name)
-            .filter(|_| self.now.has(Rule::OperationsExcludeResharding))
-        {
+        let operation = self.nodes.steps.operation_on(name);
+        match operation.filter(|_| self.now.has(Rule::OperationsExcludeResharding)) {
             Some(operation) => Err(cannot(name, Message::InOperation { operation })),
             None => Ok(found),
         }
@@ -153,12 +147,8 @@ impl ShardWriter<'_> {
         spec: &ShardSpec,
     ) -> Outcome {
         within(Quantity::Shards, count, 1, SHARDS_MAX)?;
-        within(
-            Quantity::SetNameSize,
-            set.as_str().len(),
-            1,
-            NAME_BYTES_MAX - 8,
-        )?;
+        let name_bytes = set.as_str().len();
+        within(Quantity::SetNameSize, name_bytes, 1, NAME_BYTES_MAX - 8)?;
         check_spec(spec)?;
         self.reader()
             .check_specs_size(count as usize * heap_bytes(&spec.group))?;
@@ -218,9 +208,7 @@ impl ShardWriter<'_> {
             ShardOrder::Split { shard } => self.split_shard(cx, shard)?,
             ShardOrder::Merge { shard } => self.merge_shard(cx, shard)?,
             ShardOrder::Delete { set } => {
-                if !self.shards.sets.contains_key(set) {
-                    return Err(Rejection::UnknownShards { set: set.clone() });
-                }
+                self.shards.find_set(set)?;
                 for id in self.shards.shards_of(set) {
                     self.end_shard(cx, id);
                 }
@@ -273,9 +261,7 @@ impl ShardWriter<'_> {
         name: &GroupName,
         spec: &ShardSpec,
     ) -> Result<(), Rejection> {
-        if !self.shards.sets.contains_key(name) {
-            return Err(Rejection::UnknownShards { set: name.clone() });
-        }
+        self.shards.find_set(name)?;
         check_spec(spec)?;
         for (shard, updated) in self.reader().shard_updates(name, &spec.group)? {
             self.group_writer()
@@ -320,35 +306,20 @@ impl ShardWriter<'_> {
         }
         if let Some(label) = &spec.spread {
             let value = |node: &NodeName| self.shards.hosts.get(node)?.labels.get(label);
-            let mut others = shard
+            let own = host.labels.get(label);
+            if shard
                 .replicas
                 .iter()
-                .filter(|replica| replica.node != *from);
-            if others.any(|replica| value(&replica.node) == host.labels.get(label)) {
-                let value = self
-                    .now
-                    .excerpt(host.labels.get(label).map_or("", String::as_str));
-                return Err(cannot(
-                    name,
-                    Message::SpreadConflict {
-                        label: self.now.excerpt(label),
-                        value,
-                    },
-                ));
+                .any(|other| other.node != *from && value(&other.node) == own)
+            {
+                let value = self.now.excerpt(own.map_or("", String::as_str));
+                let label = self.now.excerpt(label);
+                return Err(cannot(name, Message::SpreadConflict { label, value }));
             }
         }
         self.edit_shard(cx, id, |shard| {
-            for replica in shard
-                .replicas
-                .iter_mut()
-                .filter(|replica| replica.node == *from)
-            {
-                replica.phase = ReplicaPhase::Surplus;
-            }
-            shard.replicas.push(Replica {
-                node: to.clone(),
-                phase: ReplicaPhase::Planned,
-            });
+            shard.set_phase(from, ReplicaPhase::Surplus);
+            shard.add_replica(to, ReplicaPhase::Planned);
         });
         Ok(())
     }
@@ -367,12 +338,8 @@ impl ShardWriter<'_> {
         {
             return Err(cannot(name, Message::ManagedDatabase));
         }
-        let in_set = self
-            .shards
-            .by_id
-            .values()
-            .filter(|other| other.set == shard.set);
-        within(Quantity::Shards, in_set.count() + 1, 1, SHARDS_MAX as usize)?;
+        let count = self.shards.shards_of(&shard.set).len();
+        within(Quantity::Shards, count + 1, 1, SHARDS_MAX as usize)?;
         let middle = (shard.slots.from + shard.slots.to) / 2;
         if middle == shard.slots.from {
             return Err(cannot(name, Message::SingleSlot));
@@ -381,24 +348,14 @@ impl ShardWriter<'_> {
         let is_lost = |node: &&NodeName| {
             (self.shards.hosts.get(*node)).is_none_or(|host| host.is_lost(&set.spec, self.now.time))
         };
-        if let Some(node) = shard
-            .wanted()
-            .find(is_lost)
-            .filter(|_| self.shards.has_replica_set(id))
+        if self.shards.has_replica_set(id)
+            && let Some(node) = shard.wanted().find(is_lost).cloned()
         {
-            let node = node.clone();
-            let is_drained = self
-                .shards
-                .hosts
-                .get(&node)
-                .is_some_and(|host| host.is_drained);
-            return Err(cannot(
-                name,
-                match is_drained {
-                    true => Message::HostDrained { node },
-                    false => Message::HostAway { node },
-                },
-            ));
+            let why = match self.shards.is_drained(&node) {
+                true => Message::HostDrained { node },
+                false => Message::HostAway { node },
+            };
+            return Err(cannot(name, why));
         }
         if self.shards.has_replica_set(id) && !self.reader().has_room_to_lead(&shard, 1) {
             return Err(cannot(name, Message::NoRoomToLead));
@@ -427,10 +384,8 @@ impl ShardWriter<'_> {
         for replica in &mut new.replicas {
             replica.phase = ReplicaPhase::Loading { since };
         }
-        let created = self
-            .groups
-            .id_of(&upper)
-            .expect("its group was created just above");
+        let created = self.groups.id_of(&upper);
+        let created = created.expect("its group was created just above");
         self.file_shard(created, new);
         self.found_membership(cx, created);
         self.note_resharding(cx, id);
@@ -446,45 +401,28 @@ impl ShardWriter<'_> {
     }
 
     fn merge_shard(&mut self, cx: &mut Context<'_>, name: &GroupName) -> Result<(), Rejection> {
-        let half = self
-            .shards
-            .index
-            .linked_to(name)
-            .find(|id| self.shards.is_forming(*id));
+        let is_forming = |id: &GroupId| self.shards.is_forming(*id);
+        let half = self.shards.index.linked_to(name).find(is_forming);
         if let Some(half) = half {
             self.cancel_split(cx, half);
             return Ok(());
         }
         let (_, lower) = self.reader().find_reshardable(name)?;
-        let next = self
-            .reader()
-            .iter()
-            .find(|(_, shard)| shard.set == lower.set && shard.slots.from == lower.slots.to);
-        let next = next.map(|(next, _)| next.clone());
-        let next = next.ok_or_else(|| cannot(name, Message::LastShard))?;
-        let (id, _) = self.reader().find_reshardable(&next)?;
+        let follows = |shard: &Shard| shard.set == lower.set && shard.slots.from == lower.slots.to;
+        let next = self.reader().iter().find(|(_, shard)| follows(shard));
+        let (next, _) = next.ok_or_else(|| cannot(name, Message::LastShard))?;
+        let (id, _) = self.reader().find_reshardable(next)?;
         self.note_resharding(cx, id);
         self.edit_shard(cx, id, |upper| {
             upper.merges_into = Some(name.clone());
             for replica in &mut upper.replicas {
-                if !lower
-                    .replicas
-                    .iter()
-                    .any(|other| other.node == replica.node)
-                {
+                if lower.replica_on(&replica.node).is_none() {
                     replica.phase = ReplicaPhase::Surplus;
                 }
             }
             for wanted in &lower.replicas {
-                if !upper
-                    .replicas
-                    .iter()
-                    .any(|replica| replica.node == wanted.node)
-                {
-                    upper.replicas.push(Replica {
-                        node: wanted.node.clone(),
-                        phase: ReplicaPhase::Planned,
-                    });
+                if upper.replica_on(&wanted.node).is_none() {
+                    upper.add_replica(&wanted.node, ReplicaPhase::Planned);
                 }
             }
         });

@@ -91,19 +91,11 @@ impl Plan<'_> {
         let open = (0..self.places.len()).filter(|node| self.places[*node].is_open);
         let fitting = open.filter(|node| self.fits(shard, *node, from));
         fitting.min_by_key(|node| {
-            let tie = stable_hash(
-                [number, *node]
-                    .into_iter()
-                    .flat_map(|it| (it as u64).to_le_bytes()),
-            );
+            let numbers = [number as u64, *node as u64];
+            let tie = stable_hash(numbers.into_iter().flat_map(u64::to_le_bytes));
             let load = (self.relative(*node), self.elsewhere(*node));
-            (
-                self.places[*node].is_flapping,
-                !shard.spare.contains(node),
-                self.places[*node].is_stalled,
-                load,
-                tie,
-            )
+            let (place, is_new) = (&self.places[*node], !shard.spare.contains(node));
+            (place.is_flapping, is_new, place.is_stalled, load, tie)
         })
     }
 

@@ -32,13 +32,10 @@ impl<'a> ShardReader<'a> {
     /// For a dry run: makes the placements that the planner would propose for operators' orders.
     pub(super) fn place_ordered_sets(&self) -> ShardTrial<'a> {
         let mut draft = Draft::new(ShardTrial::new(*self));
-        for set in self
-            .shards
-            .sets
-            .keys()
-            .filter(|set| self.shards.awaits_placement(set))
-        {
-            place_set(&mut draft, set);
+        for set in self.shards.sets.keys() {
+            if self.shards.awaits_placement(set) {
+                place_set(&mut draft, set);
+            }
         }
         draft.trial
     }
@@ -62,10 +59,8 @@ impl<'a> ShardReader<'a> {
 fn placement_due(reader: ShardReader<'_>, set: &GroupName) -> Option<ClusterTime> {
     let requests = reader.shards.requests.of(set);
     let spec = &reader.shards.sets[set].spec;
-    let joining_ms = match requests
-        .is_some_and(|requests| requests.open.contains_key(&Trigger::Hosts))
-        && awaits_returns(reader, set)
-    {
+    let has_new_hosts = reader.shards.requests.has(set, Trigger::Hosts);
+    let joining_ms = match has_new_hosts && awaits_returns(reader, set) {
         true => RETURNING_MS.min(spec.away_max_ms).max(JOINING_MS),
         false => JOINING_MS,
     };
@@ -78,12 +73,8 @@ fn placement_due(reader: ShardReader<'_>, set: &GroupName) -> Option<ClusterTime
         })
     });
     let placed_at = requests.map_or(ClusterTime::ZERO, |requests| requests.placed_at);
-    let hosts = reader
-        .shards
-        .hosts
-        .values()
-        .filter(|host| host.sets.contains(set));
-    let gone = hosts.filter_map(|host| host.gone_at(spec));
+    let hosts = reader.shards.hosts_of(set);
+    let gone = hosts.filter_map(|(_, host)| host.gone_at(spec));
     let moving = reader.shards.moving.iter();
     let moving = moving
         .filter(|id| reader.shards.has_replica_set(**id) && reader.shards.by_id[*id].set == *set);
@@ -92,20 +83,17 @@ fn placement_due(reader: ShardReader<'_>, set: &GroupName) -> Option<ClusterTime
     let missed = needy
         .flat_map(|id| reader.shards.by_id[id].wanted())
         .filter_map(|node| Some(reader.shards.hosts.get(node)?.away_since?.plus_ms(1)));
-    let overdue = (gone
-        .chain(stalled)
-        .chain(missed)
-        .chain(reader.shards.flapping_changes(spec)))
-    .filter(|at| *at > placed_at);
+    let flapping = reader.shards.flapping_changes(spec);
+    let changes = gone.chain(stalled).chain(missed).chain(flapping);
+    let overdue = changes.filter(|at| *at > placed_at);
     requested.chain(overdue).min()
 }
 
 /// Whether the last placement found no other nodes for replicas on nodes that are gone.
 fn awaits_returns(reader: ShardReader<'_>, set: &GroupName) -> bool {
     let spec = &reader.shards.sets[set].spec;
-    let hosts = reader.shards.hosts();
-    let gone =
-        hosts.filter(|(_, host)| host.sets.contains(set) && host.is_gone(spec, reader.now.time));
+    let hosts = reader.shards.hosts_of(set);
+    let gone = hosts.filter(|(_, host)| host.is_gone(spec, reader.now.time));
     let gone: BTreeSet<_> = gone.map(|(node, _)| node).collect();
     let mut shards = reader.shards.by_id.values();
     !gone.is_empty()
@@ -117,29 +105,19 @@ fn places(reader: ShardReader<'_>, set: &GroupName) -> (Vec<NodeName>, Vec<Place
     let (spec, now) = (&reader.shards.sets[set].spec, reader.now.time);
     let mut values = BTreeMap::new();
     let mut elsewhere: BTreeMap<&NodeName, u64> = BTreeMap::new();
-    for shard in reader
-        .shards
-        .by_id
-        .values()
-        .filter(|shard| shard.set != *set)
-    {
+    let shards = &reader.shards.by_id;
+    for shard in shards.values().filter(|shard| shard.set != *set) {
         for node in shard.wanted() {
             *elsewhere.entry(node).or_default() += 1;
         }
     }
-    let moving = reader
-        .shards
-        .moving
-        .iter()
-        .filter(|id| reader.shards.by_id[*id].set == *set);
+    let moving = reader.shards.moving.iter();
+    let moving = moving.filter(|id| shards[*id].set == *set);
     let loads = moving.flat_map(|id| stalled_loads(reader, *id));
     let stalled: BTreeSet<_> = loads
         .filter_map(|(node, at)| (at <= now).then_some(node))
         .collect();
-    let hosts = reader
-        .shards
-        .hosts()
-        .filter(|(_, host)| host.sets.contains(set));
+    let hosts = reader.shards.hosts_of(set);
     let places = hosts.enumerate().map(|(at, (node, host))| {
         let value = spec.spread.as_ref().map_or(at, |label| {
             *values.entry(host.labels.get(label)).or_insert(at)
@@ -162,11 +140,8 @@ fn places(reader: ShardReader<'_>, set: &GroupName) -> (Vec<NodeName>, Vec<Place
 
 fn place_set(draft: &mut Draft<ShardTrial<'_>>, set: &GroupName) {
     // Merging shards stay where they are, so those on a lost node have to stop merging first.
-    let merging = draft
-        .trial
-        .reader()
-        .iter()
-        .filter(|(_, shard)| shard.set == *set && shard.merges_into.is_some());
+    let shards = draft.trial.reader().iter();
+    let merging = shards.filter(|(_, shard)| shard.set == *set && shard.merges_into.is_some());
     for shard in merging.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
         draft.propose(ShardAction::CancelMerge { shard });
     }
@@ -174,12 +149,10 @@ fn place_set(draft: &mut Draft<ShardTrial<'_>>, set: &GroupName) {
     for action in assignments(draft.trial.reader(), set, &nodes, &places) {
         draft.propose(action);
     }
-    for (node, _) in nodes
-        .into_iter()
-        .zip(places)
-        .filter(|(_, place)| place.is_gone)
-    {
-        draft.propose(ShardAction::ForgetHost { node });
+    for (node, place) in nodes.into_iter().zip(places) {
+        if place.is_gone {
+            draft.propose(ShardAction::ForgetHost { node });
+        }
     }
     let now = draft.trial.reader().now;
     draft.propose(ShardAction::Placed {
@@ -199,32 +172,30 @@ fn assignments(
     let shards: Vec<_> = shards
         .filter(|(id, shard)| shard.set == *set && !reader.is_pinned(**id, shard))
         .collect();
+    let place_of = |node: &NodeName| nodes.binary_search(node).ok();
     let placed = shards.iter().map(|(id, shard)| {
         let stalled = stalled_loads(reader, **id).filter(|(_, at)| *at <= reader.now.time);
-        let stalled = stalled.filter_map(|(node, _)| nodes.binary_search(node).ok());
+        let stalled = stalled.filter_map(|(node, _)| place_of(node));
         let on = |is: fn(&Replica) -> bool| {
-            shard
-                .replicas
-                .iter()
-                .filter(|replica| is(replica))
-                .filter_map(|replica| nodes.binary_search(&replica.node).ok())
+            let meant = shard.replicas.iter().filter(|replica| is(replica));
+            meant
+                .filter_map(|replica| place_of(&replica.node))
                 .collect()
         };
         // What waits in line behind a stalled copy would stall too.
         let queued: Vec<usize> = on(|replica| replica.phase == ReplicaPhase::Planned);
         let queued = queued.into_iter().filter(|at| places[*at].is_stalled);
+        let copies = reader.shards.has_replica_set(**id) && reader.groups.by_id(**id).was_led();
         Placed {
             load: shard.load,
-            loading: match reader.shards.has_replica_set(**id)
-                && reader.groups.by_id(**id).was_led()
-            {
-                true => on(|replica| matches!(replica.phase, ReplicaPhase::Loading { .. })),
+            loading: match copies {
+                true => on(Replica::is_loading),
                 false => Vec::new(),
             },
             nodes: on(Replica::is_wanted),
             spare: on(|replica| replica.phase == ReplicaPhase::Surplus),
             standby: (standby(reader, **id).into_iter())
-                .filter_map(|node| nodes.binary_search(node).ok())
+                .filter_map(place_of)
                 .collect(),
             barred: on(|replica| replica.phase == ReplicaPhase::Leaving),
             empty: on(|replica| !replica.has_data()),
@@ -234,19 +205,15 @@ fn assignments(
     });
     let mut placed: Vec<_> = placed.collect();
     let replicas = reader.shards.sets[set].spec.replicas as usize;
-    place(
-        places,
-        &mut placed,
-        replicas,
-        reader.shards.requests.has(set, Trigger::Rebalance),
-    );
+    let is_thorough = reader.shards.requests.has(set, Trigger::Rebalance);
+    place(places, &mut placed, replicas, is_thorough);
     let changed = shards
         .into_iter()
         .zip(placed)
         .filter_map(|((id, shard), placed)| {
             let to = placed.nodes.iter().map(|at| &nodes[*at]);
             shard.wanted().ne(to.clone()).then(|| ShardAction::Assign {
-                shard: reader.groups.by_id(*id).key.name.clone(),
+                shard: reader.name_of(*id).clone(),
                 from: shard.wanted().cloned().collect(),
                 to: to.cloned().collect(),
             })
@@ -258,21 +225,14 @@ fn assignments(
 fn advance_moves(draft: &mut Draft<ShardTrial<'_>>) {
     let placed = draft.trial.clone();
     let reader = placed.reader();
-    let mut moving: Vec<_> = reader
-        .shards
-        .moving
-        .iter()
-        .map(|id| (*id, &reader.shards.by_id[id]))
-        .collect();
+    let ids = reader.shards.moving.iter();
+    let mut moving: Vec<_> = ids.map(|id| (*id, &reader.shards.by_id[id])).collect();
     // Repairs come before moves for balance.
     moving.sort_by_cached_key(|(id, shard)| is_complete(reader, *id, shard));
     // Copies without a leader to copy from have places of their own, or they would hold up repairs.
     let has_source = |id| {
-        !reader.shards.has_replica_set(id)
-            || reader
-                .group_reader()
-                .poll_block(reader.groups.by_id(id))
-                .is_none()
+        let group = reader.groups.by_id(id);
+        !reader.shards.has_replica_set(id) || reader.group_reader().poll_block(group).is_none()
     };
     let mut loading: BTreeMap<(&NodeName, bool), u32> = BTreeMap::new();
     for (id, shard) in &moving {
@@ -293,11 +253,9 @@ fn advance_moves(draft: &mut Draft<ShardTrial<'_>>) {
         let mut is_busy = is_changing(reader, id, shard) || waits_for_calm(reader, id);
         for replica in in_retiring_order(reader, shard) {
             let node = &replica.node;
-            let is_queued = replica.phase == ReplicaPhase::Planned
-                && (is_busy
-                    || loading
-                        .get(&(node, has_source))
-                        .is_some_and(|count| *count >= loads_max));
+            let loads = loading.get(&(node, has_source));
+            let is_full = loads.is_some_and(|count| *count >= loads_max);
+            let is_queued = replica.phase == ReplicaPhase::Planned && (is_busy || is_full);
             if !is_queued && let Some(step) = reader.safe_step(id, shard, replica) {
                 if step == ReplicaStep::Load {
                     *loading.entry((node, has_source)).or_default() += 1;
@@ -310,11 +268,7 @@ fn advance_moves(draft: &mut Draft<ShardTrial<'_>>) {
                 });
             }
         }
-        if let Some(to) = shard
-            .merges_into
-            .as_ref()
-            .and_then(|_| reader.merge_leader(&name()))
-        {
+        if let Some(to) = reader.merge_leader(reader.name_of(id)) {
             // A named transfer overrides the cool-down, and each try leaves the shard unled.
             let group = reader.groups.by_id(id);
             let failed = group.cooldown(&to).filter(|cooldown| cooldown.strict);
@@ -365,10 +319,7 @@ pub(super) fn in_retiring_order<'a>(reader: ShardReader<'_>, shard: &'a Shard) -
     if let Some(label) = &reader.shards.sets[&shard.set].spec.spread {
         let zone = |replica: &Replica| reader.shards.hosts.get(&replica.node)?.labels.get(label);
         replicas.sort_by_key(|replica| {
-            let mut hosted = shard
-                .replicas
-                .iter()
-                .filter(|replica| replica.phase == ReplicaPhase::Hosted);
+            let mut hosted = shard.replicas_in(ReplicaPhase::Hosted);
             replica.is_wanted() || !hosted.any(|other| zone(other) == zone(replica))
         });
     }

@@ -21,11 +21,7 @@ impl ShardReader<'_> {
     /// Only a host of a set may convert it, so that a stray node cannot lock out those with the
     /// data.
     fn check_no_released_hosts(&self, set: &GroupName, caller: &NodeName) -> Result<(), Rejection> {
-        let hosts = || {
-            self.shards
-                .hosts()
-                .filter(|(_, host)| host.sets.contains(set))
-        };
+        let hosts = || self.shards.hosts_of(set);
         let is_host = hosts().any(|(node, _)| node == caller);
         let other =
             hosts().find(|(node, host)| *node != caller && (!is_host || host.away_since.is_none()));
@@ -86,12 +82,10 @@ impl ShardWriter<'_> {
         for id in self.shards.shards_of(set) {
             self.found_membership(cx, id);
             self.edit_shard(cx, id, |shard| {
-                for replica in shard
-                    .replicas
-                    .iter_mut()
-                    .filter(|replica| !replica.is_wanted())
-                {
-                    replica.phase = ReplicaPhase::Surplus;
+                for replica in &mut shard.replicas {
+                    if !replica.is_wanted() {
+                        replica.phase = ReplicaPhase::Surplus;
+                    }
                 }
             });
         }
@@ -111,8 +105,9 @@ impl ShardWriter<'_> {
         };
         let shard = &self.shards.by_id[&id];
         if shard.set == *set && shard.replica_on(node).is_none() && shard.split_from.is_none() {
-            let (node, phase) = (node.clone(), ReplicaPhase::Surplus);
-            self.edit_shard(cx, id, |shard| shard.replicas.push(Replica { node, phase }));
+            self.edit_shard(cx, id, |shard| {
+                shard.add_replica(node, ReplicaPhase::Surplus);
+            });
         }
     }
 
@@ -191,19 +186,13 @@ impl ShardWriter<'_> {
         };
         // First, because only a node with a copy may contend. A refused node must not be told
         // anything new, or it would ask again for ever.
-        if self
-            .shards
-            .membership_of(id)
-            .and_then(|membership| membership.standing.get(node))
-            != Some(&standing)
-        {
+        let membership = self.shards.membership_of(id);
+        if membership.and_then(|membership| membership.standing.get(node)) != Some(&standing) {
             self.edit_membership(cx, id, |membership| {
                 membership.standing.insert(node.clone(), standing);
                 // The last leader may be back with an older disk.
-                if let Some(winner) = membership
-                    .last_winner
-                    .take_if(|winner| winner.node == *node)
-                {
+                let last_winner = &mut membership.last_winner;
+                if let Some(winner) = last_winner.take_if(|winner| winner.node == *node) {
                     membership.returned_winner = Some(winner);
                 }
             });
@@ -238,14 +227,8 @@ impl ShardWriter<'_> {
         }
         let now = self.now.time;
         self.edit_shard(cx, id, |shard| {
-            for replica in shard
-                .replicas
-                .iter_mut()
-                .filter(|replica| replica.node == *node)
-            {
-                if let ReplicaPhase::Loading { since } = &mut replica.phase {
-                    *since = now;
-                }
+            if shard.replica_on(node).is_some_and(Replica::is_loading) {
+                shard.set_phase(node, ReplicaPhase::Loading { since: now });
             }
         });
         self.edit_membership(cx, id, |membership| {

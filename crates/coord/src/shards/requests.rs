@@ -102,10 +102,7 @@ impl ShardWriter<'_> {
     }
 
     fn requests_mut(&mut self, set: &GroupName) -> &mut SetRequests {
-        Arc::make_mut(self.shards)
-            .requests
-            .0
-            .entry(set.clone())
-            .or_default()
+        let requests = &mut Arc::make_mut(self.shards).requests;
+        requests.0.entry(set.clone()).or_default()
     }
 }

@@ -9,7 +9,7 @@ use super::cannot;
 use crate::command::validate::within;
 use crate::context::Context;
 use crate::groups::shard_facts::ShardFacts;
-use crate::reply::{Outcome, Rejection, done};
+use crate::reply::{Outcome, done};
 use crate::shards::{REPLICAS_MAX, ShardHost, ShardWriter};
 
 /// A change of a set's size by one named node.
@@ -27,38 +27,23 @@ pub struct Resize {
 
 impl ShardWriter<'_> {
     pub(super) fn resize_set(&mut self, cx: &mut Context<'_>, resize: &Resize) -> Outcome {
-        let Resize {
-            set,
-            node,
-            is_added,
-            ..
-        } = resize.clone();
-        let found = self.shards.sets.get(&set);
-        let mut spec = found
-            .ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?
-            .spec
-            .clone();
-        let shards = self.shards.shards_of(&set);
+        let (set, node, is_added) = (&resize.set, resize.node.clone(), resize.is_added);
+        let mut spec = self.shards.find_set(set)?.spec.clone();
+        let shards = self.shards.shards_of(set);
         within(Quantity::Shards, shards.len(), 1, 1)?;
-        let has_replica = |node: &NodeName| {
-            self.shards.by_id[&shards[0]]
-                .replicas
-                .iter()
-                .any(|replica| replica.node == *node)
-        };
+        let shard = &self.shards.by_id[&shards[0]];
+        let has_replica = |node: &NodeName| shard.replica_on(node).is_some();
         // The caller's role may reach no other set.
-        let is_own = |host: &ShardHost| host.sets.iter().eq([&set]);
+        let is_own = |host: &ShardHost| host.sets.iter().eq([set]);
         let host = self.shards.hosts.get(&node);
         if host.map_or(is_added, |host| !is_own(host)) {
-            return Err(cannot(&set, Message::HostNotInSet { node }));
+            return Err(cannot(set, Message::HostNotInSet { node }));
         }
-        if is_added && !has_replica(&node) && host.is_some_and(|host| host.away_since.is_some()) {
-            return Err(cannot(&set, Message::HostAway { node }));
+        if is_added && !has_replica(&node) && self.shards.is_away(&node) {
+            return Err(cannot(set, Message::HostAway { node }));
         }
         // Fewer would remove a node that nobody has named, and more would add one.
-        let others = self.shards.by_id[&shards[0]]
-            .wanted()
-            .filter(|other| **other != node);
+        let others = shard.wanted().filter(|other| **other != node);
         let replicas = others.count() as u32 + u32::from(is_added);
         within(Quantity::Replicas, resize.replicas, replicas, replicas)?;
         let acks = spec.acks();
@@ -67,13 +52,11 @@ impl ShardWriter<'_> {
             *answers_min = Some(replicas - acks);
         }
         spec.replicas = replicas;
-        let hosts = self
-            .shards
-            .hosts
-            .iter()
-            .filter(|(name, host)| is_own(host) && (**name == node || !has_replica(name)));
+        let all = self.shards.hosts();
+        let hosts =
+            all.filter(|(name, host)| is_own(host) && (**name == node || !has_replica(name)));
         let hosts: Vec<_> = hosts.map(|(name, _)| name.clone()).collect();
-        self.change_shards(cx, &set, &spec)?;
+        self.change_shards(cx, set, &spec)?;
         for name in hosts {
             let drained = self.drain_host(cx, &name, !is_added || name != node);
             drained.expect("it was found among the hosts");

@@ -24,26 +24,21 @@ pub(super) fn stalled_loads(
     let led_since = tenure.and_then(|tenure| tenure.activated_at);
     let led_since = led_since.filter(|_| reader.shards.has_replica_set(id));
     let timeout_ms = reader.shards.progress_timeout_ms(id);
-    shard
-        .replicas
-        .iter()
-        .filter_map(move |replica| match replica.phase {
-            ReplicaPhase::Loading { since } => {
-                Some((&replica.node, since.max(led_since?).plus_ms(timeout_ms)))
-            }
-            _ => None,
-        })
+    let replicas = shard.replicas.iter();
+    replicas.filter_map(move |replica| match replica.phase {
+        ReplicaPhase::Loading { since } => {
+            Some((&replica.node, since.max(led_since?).plus_ms(timeout_ms)))
+        }
+        _ => None,
+    })
 }
 
 /// The surplus members that take the place of absent nodes: while a set shrinks, which would stop
 /// halfway otherwise, or if too few of its wanted nodes are there to acknowledge a write.
 pub(super) fn standby(reader: ShardReader<'_>, id: GroupId) -> Vec<&NodeName> {
     let shard = &reader.shards.by_id[&id];
-    let Some(membership) = reader
-        .shards
-        .membership_of(id)
-        .filter(|_| shard.is_moving())
-    else {
+    let membership = reader.shards.membership_of(id);
+    let Some(membership) = membership.filter(|_| shard.is_moving()) else {
         return Vec::new();
     };
     let spec = &reader.shards.sets[&shard.set].spec;
@@ -55,7 +50,7 @@ pub(super) fn standby(reader: ShardReader<'_>, id: GroupId) -> Vec<&NodeName> {
     if membership.set.acks <= acks && shard.wanted().filter(is_open).count() > acks as usize {
         return Vec::new();
     }
-    let surplus = (shard.replicas.iter()).filter(|replica| replica.phase == ReplicaPhase::Surplus);
+    let surplus = shard.replicas_in(ReplicaPhase::Surplus);
     let members = surplus.filter(|replica| membership.set.member_on(&replica.node).is_some());
     members.map(|member| &member.node).filter(is_open).collect()
 }
@@ -106,11 +101,7 @@ fn propose(
 
 /// Withdraws a pending change that cannot succeed, or is overdue. Returns whether there was one.
 fn watch_change(draft: &mut Draft<ShardTrial<'_>>, reader: ShardReader<'_>, id: GroupId) -> bool {
-    let Some((_, since)) = reader
-        .shards
-        .membership_of(id)
-        .and_then(|membership| membership.change.as_ref())
-    else {
+    let Some((_, since)) = reader.shards.change_of(id) else {
         return false;
     };
     let deadline = since.plus_ms(reader.shards.progress_timeout_ms(id));
@@ -146,13 +137,8 @@ fn holds_zone(reader: ShardReader<'_>, id: GroupId, node: &NodeName) -> bool {
     };
     let zone = |node: &NodeName| reader.shards.hosts.get(node)?.labels.get(label);
     let members = || membership.set.members.iter().map(|member| &member.node);
-    let is_doubled = |node| {
-        members()
-            .filter(|member| zone(member) == zone(node))
-            .count()
-            > 1
-    };
-    let mut leaving = members().filter(|member| shard.wanted().all(|wanted| wanted != *member));
+    let is_doubled = |node| members().filter(|other| zone(other) == zone(node)).count() > 1;
+    let mut leaving = members().filter(|member| !shard.wants(member));
     reader.stands_as_member(id, node) && !is_doubled(node) && leaving.any(is_doubled)
 }
 
@@ -171,19 +157,13 @@ fn hand_over(draft: &mut Draft<ShardTrial<'_>>, reader: ShardReader<'_>, id: Gro
         return draft.wake_by(group.calm_until);
     }
     let mut heirs: Vec<_> = shard.wanted().collect();
+    let sessions = draft.trial.reader().sessions;
     heirs.sort_by_key(|node| {
-        let load = draft
-            .trial
-            .reader()
-            .sessions
-            .node(node)
-            .map(|node| node.load);
+        let load = sessions.node(node).map(|node| node.load);
+        let weight = load.map(|load| load.weight + load.incoming_weight);
         let is_ailing = reader.shards.is_unsteady(reader.now, node)
             || reader.nodes.facts(node).condition == Condition::Failing;
-        (
-            is_ailing,
-            load.map(|load| load.weight + load.incoming_weight),
-        )
+        (is_ailing, weight)
     });
     for heir in heirs {
         if propose(draft, reader, id, SetStep::HandOver(heir.clone())) {

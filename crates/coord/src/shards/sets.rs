@@ -38,7 +38,7 @@ pub(super) struct Standing {
 /// # Invariants
 /// - Each member's node has a replica, so it is never told to delete its copy.
 /// - `change` is of the current tenure, and was proposed at `version`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// The shard's id.
     pub id: ShardId,
@@ -69,7 +69,7 @@ pub struct Membership {
 
 impl Membership {
     /// The set in force, and the one that its leader may confirm at any moment.
-    pub(super) fn sets(&self) -> impl Iterator<Item = &ReplicaSet> {
+    fn sets(&self) -> impl Iterator<Item = &ReplicaSet> {
         let next = match &self.change {
             Some((SetChange::Members(next), _)) => Some(next),
             _ => None,
@@ -100,9 +100,7 @@ impl SetStore {
     pub(super) fn check(&self, shards: &OrdMap<GroupId, Arc<Shard>>) -> Result<(), String> {
         for (id, shard) in shards {
             let membership = self.memberships.get(id);
-            let mut members = membership
-                .iter()
-                .flat_map(|membership| &membership.set.members);
+            let mut members = membership.iter().flat_map(|found| &found.set.members);
             let is_right = membership.is_some() == self.seeds.contains_key(&shard.set)
                 && members.all(|member| shard.replica_on(&member.node).is_some());
             if !is_right {
@@ -141,6 +139,23 @@ impl ShardStore {
         memberships.get(&id).map(Arc::as_ref)
     }
 
+    /// A shard's [`Membership::sets`].
+    pub(super) fn replica_sets_of(&self, id: GroupId) -> impl Iterator<Item = &ReplicaSet> {
+        let membership = self.membership_of(id).into_iter();
+        membership.flat_map(Membership::sets)
+    }
+
+    /// The change that waits for a shard's leader, and since when.
+    pub(super) fn change_of(&self, id: GroupId) -> Option<&(SetChange, ClusterTime)> {
+        self.membership_of(id)?.change.as_ref()
+    }
+
+    /// Zero without a replica set.
+    pub(super) fn epoch_of(&self, id: GroupId) -> u64 {
+        self.membership_of(id)
+            .map_or(0, |membership| membership.epoch)
+    }
+
     /// Whether a restored shard has yet to have its first poll, which all members must answer.
     pub(crate) fn awaits_all_members(&self, id: GroupId) -> bool {
         self.membership_of(id)
@@ -161,10 +176,8 @@ impl<'a> ShardReader<'a> {
         name: &GroupName,
         spec: &GroupSpec,
     ) -> Result<(), Rejection> {
-        let shard = self
-            .groups
-            .get(name)
-            .filter(|group| self.shards.has_replica_set(group.id));
+        let group = self.groups.get(name);
+        let shard = group.filter(|group| self.shards.has_replica_set(group.id));
         match shard.is_some_and(|group| group.spec.policy != spec.policy) {
             true => Err(cannot(name, Message::PolicyOfSet)),
             false => Ok(()),
@@ -203,11 +216,7 @@ impl<'a> ShardReader<'a> {
     /// The shards of whose replica set a node is a member, or is about to be. It may be down.
     pub(crate) fn shards_with_member(self, node: &'a NodeName) -> impl Iterator<Item = &'a Group> {
         let is_member = |id: &GroupId| {
-            let mut sets = self
-                .shards
-                .membership_of(*id)
-                .into_iter()
-                .flat_map(|membership| membership.sets());
+            let mut sets = self.shards.replica_sets_of(*id);
             sets.any(|set| set.member_on(node).is_some())
         };
         (self.shards.index.on_node(node).filter(is_member)).map(|id| self.groups.by_id(id))
@@ -219,10 +228,9 @@ impl<'a> ShardReader<'a> {
             return false;
         };
         self.shards.index.on_node(node).any(|id| {
-            let replica = self.shards.by_id[&id].replica_on(node);
             let opened_by =
                 |membership: &Membership| membership.standing.get(node).map(|copy| copy.session);
-            replica.is_some_and(|replica| replica.phase == ReplicaPhase::Hosted)
+            self.shards.by_id[&id].phase_on(node) == Some(ReplicaPhase::Hosted)
                 && (self.shards.membership_of(id))
                     .is_some_and(|membership| opened_by(membership) != Some(session))
         })
@@ -275,17 +283,10 @@ impl ShardWriter<'_> {
         let membership = Membership {
             id: ShardId(stable_hash(numbers.into_iter().flat_map(u64::to_le_bytes))),
             epoch: 1,
-            set: ReplicaSet::default(),
             version,
-            change: None,
-            starts: Vec::new(),
             progressed_at: self.now.time,
-            gives: 0,
-            confirmed: Revision::ZERO,
-            last_winner: None,
-            returned_winner: None,
-            standing: BTreeMap::new(),
             is_restored: self.shards.sets[set].is_restored,
+            ..Membership::default()
         };
         self.sets_mut().memberships.insert(id, Arc::new(membership));
         cx.reassigned.insert(id);
@@ -334,10 +335,7 @@ impl ShardWriter<'_> {
     /// Makes the replicas that are to stay `Hosted` exactly if they are members, and have their
     /// data as far as is known. The others queue for loading.
     pub(super) fn align_phases(&mut self, cx: &mut Context<'_>, id: GroupId) {
-        let membership = self
-            .shards
-            .membership_of(id)
-            .expect("the caller found the replica set");
+        let membership = &self.shards.replica_sets.memberships[&id];
         let is_member = |node: &NodeName| {
             let standing = membership.standing.get(node);
             let member = membership.set.member_on(node);

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_types::{
-    GroupName, NodeAdmission, NodeName, Phase, ReplicaStatus, ShardMove, ShardOrder,
-};
+use quorate_types::{GroupName, NodeAdmission, NodeName, ReplicaStatus, ShardMove, ShardOrder};
 
 use crate::context::Context;
 use crate::groups::GroupId;
@@ -41,10 +39,7 @@ impl ShardReader<'_> {
         let Some(id) = self.groups.id_of(shard) else {
             return ReplicaStatus::Away;
         };
-        let group = self.groups.by_id(id);
-        let leads = matches!(group.phase, Phase::Active | Phase::Draining);
-        let tenure = group.tenure.as_ref().filter(|_| leads);
-        if tenure.and_then(|tenure| tenure.node.as_ref()) == Some(&replica.node) {
+        if self.leader_of(id) == Some(&replica.node) {
             return ReplicaStatus::Leads;
         }
         match replica.phase {
@@ -57,19 +52,15 @@ impl ShardReader<'_> {
     }
 
     fn is_away(&self, node: &NodeName) -> bool {
-        self.sessions
-            .node(node)
-            .is_none_or(|node| node.session.is_none())
+        self.sessions.session_of(node).is_none()
     }
 
     /// What a shard waits for, for people.
     #[must_use]
     pub fn shard_waits_for(&self, name: &GroupName, shard: &Shard) -> Option<String> {
         let id = self.groups.id_of(name)?;
-        if let Some(parent) = shard
-            .split_from
-            .as_ref()
-            .filter(|_| self.shards.is_forming(id))
+        if let Some(parent) = &shard.split_from
+            && self.shards.is_forming(id)
         {
             if !self.has_room_to_lead(shard, 0) {
                 return Some(
@@ -78,14 +69,9 @@ impl ShardReader<'_> {
             }
             return Some(format!("the leader of {parent:?} moves its data here"));
         }
-        let mut replicas = shard.replicas.iter();
-        let moves = replicas.find_map(|replica| self.move_waits_for(id, replica));
-        let stays = || {
-            shard
-                .replicas
-                .iter()
-                .find_map(|replica| self.stays_because(id, replica))
-        };
+        let replicas = || shard.replicas.iter();
+        let moves = replicas().find_map(|replica| self.move_waits_for(id, replica));
+        let stays = || replicas().find_map(|replica| self.stays_because(id, replica));
         let merges = || {
             let into = shard.merges_into.as_ref()?;
             Some(format!("its leader moves the data to {into:?}"))
@@ -100,9 +86,8 @@ impl ShardReader<'_> {
             .or_else(|| self.shards.lacks_replicas(shard))
             .or_else(stays)
             .or_else(merges);
-        let mut replicas = shard.replicas.iter();
         let is_led =
-            replicas.any(|replica| self.replica_status(name, replica) == ReplicaStatus::Leads);
+            replicas().any(|replica| self.replica_status(name, replica) == ReplicaStatus::Leads);
         match (is_led, why) {
             (true, why) => why,
             (false, Some(why)) => Some(format!("nobody leads it; {why}")),
@@ -112,13 +97,10 @@ impl ShardReader<'_> {
 
     fn move_waits_for(&self, id: GroupId, replica: &Replica) -> Option<String> {
         let node = &replica.node;
+        let copy = self.standing_copy(id, node);
         Some(match replica.phase {
             _ if self.is_away(node) => format!("node {node:?} is away"),
-            ReplicaPhase::Loading { .. }
-                if self
-                    .standing_copy(id, node)
-                    .is_some_and(|copy| copy.is_loaded) =>
-            {
+            ReplicaPhase::Loading { .. } if copy.is_some_and(|copy| copy.is_loaded) => {
                 format!("node {node:?} has loaded it, and its leader is to confirm that")
             }
             ReplicaPhase::Loading { .. } | ReplicaPhase::Planned
@@ -157,11 +139,7 @@ impl ShardReader<'_> {
         if self.shards.is_flapping(node, spec, self.now.time) {
             return Some(format!("node {node:?} keeps losing its session"));
         }
-        let is_drained = self
-            .shards
-            .hosts
-            .get(node)
-            .is_some_and(|host| host.is_drained);
+        let is_drained = self.shards.is_drained(node);
         is_drained.then(|| format!("no other node can host it instead of {node:?}"))
     }
 
@@ -223,9 +201,7 @@ impl ShardReader<'_> {
     fn effect(&self, twin: &ShardReader<'_>, order: &ShardOrder) -> Option<String> {
         match order {
             ShardOrder::Drain { node } => {
-                let stays =
-                    |(_, shard): &(&GroupName, &Shard)| shard.wanted().any(|other| other == node);
-                match twin.iter().filter(stays).count() {
+                match twin.iter().filter(|(_, shard)| shard.wants(node)).count() {
                     0 => None,
                     stay => Some(format!(
                         "{stay} replicas stay on {node}: no other node can host them"
