@@ -90,3 +90,18 @@ pub(crate) struct Notes {
     /// The first event of the background work after the command, such as spreading leaders.
     pub(crate) background_from: Option<usize>,
 }
+
+impl Notes {
+    pub(crate) fn add_step(
+        &mut self,
+        operation: OperationNumber,
+        node: Option<NodeName>,
+        what: Message,
+    ) {
+        self.steps.push(Change::Step {
+            operation,
+            node,
+            what: what.into(),
+        });
+    }
+}

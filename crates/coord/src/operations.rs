@@ -24,7 +24,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_record::Change;
 use quorate_text::{Message, Text};
 use quorate_types::{
     ClusterTime, FencingToken, GroupName, NAME_BYTES_MAX, NodeName, OperationNumber, OperationPlan,
@@ -52,9 +51,10 @@ const OVER_MAX: usize = 100;
 const WORDS_MAX: usize = 100;
 
 /// Where a step stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StepPhase {
     /// It has not begun, or is to be tried again.
+    #[default]
     Waiting,
     /// Its node hands over what it leads.
     Clearing,
@@ -80,7 +80,7 @@ pub enum StepPhase {
 }
 
 /// One step's progress.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     /// Where it stands.
     pub phase: StepPhase,
@@ -110,38 +110,18 @@ impl Step {
         self.drained && !self.record.was_cordoned
     }
 
-    fn new() -> Self {
-        Self {
-            phase: StepPhase::Waiting,
-            node: None,
-            attempt: 0,
-            failed: 0,
-            said: String::new(),
-            drained: false,
-            returns: false,
-            label: None,
-            record: StepRecord::default(),
-        }
-    }
-
     /// Whether it is done, undone or skipped.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        let phase = self.phase;
-        matches!(
-            phase,
-            StepPhase::Done | StepPhase::Skipped | StepPhase::Undone
-        )
+        use StepPhase::{Done, Skipped, Undone};
+        matches!(self.phase, Done | Skipped | Undone)
     }
 
     /// Whether it keeps its node from other work.
     #[must_use]
     pub fn is_under_way(&self) -> bool {
-        let phase = self.phase;
-        matches!(
-            phase,
-            StepPhase::Clearing | StepPhase::Ordered { .. } | StepPhase::Returning
-        )
+        use StepPhase::{Clearing, Ordered, Returning};
+        matches!(self.phase, Clearing | Ordered { .. } | Returning)
     }
 }
 
@@ -288,11 +268,8 @@ impl OperationStore {
                 }
             }
         }
-        match self
-            .agents
-            .present()
-            .all(|(_, agent)| has_session(agent.session))
-        {
+        let mut agents = self.agents.present();
+        match agents.all(|(_, agent)| has_session(agent.session)) {
             true => Ok(()),
             false => Err("an agent outlived its session".into()),
         }
@@ -308,11 +285,8 @@ impl OperationStore {
         store.ordered_at = at.unwrap_or(store.ordered_at);
         store.agents.clear_present();
         store.barred.clear();
-        for operation in store
-            .by_number
-            .values_mut()
-            .filter(|operation| !operation.is_over)
-        {
+        let operations = store.by_number.values_mut();
+        for operation in operations.filter(|operation| !operation.is_over) {
             let operation = Arc::make_mut(operation);
             operation.paused = Some(reason.clone());
             operation.progress.is_cancelled = at.is_some();
@@ -373,32 +347,32 @@ impl OperationWriter<'_> {
             .ok_or(Rejection::UnknownOperation { operation: number })
     }
 
+    /// An operation that the caller has found to be under way.
+    fn running_mut(&mut self, number: OperationNumber) -> &mut Operation {
+        self.operation_mut(number).expect("it is under way")
+    }
+
     fn step_mut(&mut self, number: OperationNumber, at: usize) -> StepMut<'_> {
         let operation = Arc::make_mut(self.operations).by_number.get_mut(&number);
-        Arc::make_mut(operation.expect("the caller knows the operation"))
-            .steps
-            .edit(at)
+        let operation = Arc::make_mut(operation.expect("the caller knows the operation"));
+        operation.steps.edit(at)
     }
 
     fn pause_operation(&mut self, cx: &mut Context<'_>, number: OperationNumber, why: Message) {
         cx.paused.push(number);
         let paused = self.now.text(why.clone());
-        let operation = self.operation_mut(number).expect("it is under way");
+        let operation = self.running_mut(number);
         operation.paused = Some(paused);
         let what = Message::OperationPaused {
             operation: number,
             title: operation.plan.title.clone(),
             reason: Box::new(why),
         };
-        cx.notes.steps.push(Change::Step {
-            operation: number,
-            node: None,
-            what: what.into(),
-        });
+        cx.notes.add_step(number, None, what);
     }
 
     fn end_operation(&mut self, cx: &mut Context<'_>, operation: OperationNumber) {
-        let found = self.operation_mut(operation).expect("it is under way");
+        let found = self.running_mut(operation);
         found.is_over = true;
         found.paused = None;
         let title = found.plan.title.clone();
@@ -417,10 +391,6 @@ impl OperationWriter<'_> {
         } else {
             Message::OperationDone { operation, title }
         };
-        cx.notes.steps.push(Change::Step {
-            operation,
-            node: None,
-            what: what.into(),
-        });
+        cx.notes.add_step(operation, None, what);
     }
 }

@@ -98,11 +98,8 @@ impl AgentStore {
 
     /// The node on which a session works as an agent.
     pub(crate) fn node_of(&self, session: SessionId) -> Option<&NodeName> {
-        Some(
-            self.present()
-                .find(|(_, agent)| agent.session == session)?
-                .0,
-        )
+        self.present()
+            .find_map(|(node, agent)| (agent.session == session).then_some(node))
     }
 
     pub(crate) fn doubt_of(&self, node: &NodeName) -> Option<Doubt> {

@@ -6,9 +6,7 @@
 use std::sync::Arc;
 
 use quorate_text::{Message, StepEnd};
-use quorate_types::{
-    ClusterTime, FencingToken, OperationNumber, SessionId, StepPlace, TransferMode,
-};
+use quorate_types::{ClusterTime, FencingToken, OperationNumber, SessionId, StepPlace};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
@@ -102,15 +100,11 @@ impl Operation {
     /// The phases of the canaries, unless the operation is past them. A skipped one is replaced.
     fn canaries(&self) -> Option<Vec<StepPhase>> {
         let progress = &self.progress;
-        let phases = progress
-            .canaries
-            .iter()
-            .map(|at| self.steps[*at as usize].phase);
-        (progress.pacing.canary > 0 && !progress.is_canary_over && !self.undoes).then(|| {
-            phases
-                .filter(|phase| *phase != StepPhase::Skipped)
-                .collect()
-        })
+        let canaries = progress.canaries.iter();
+        let phases = canaries.map(|at| self.steps[*at as usize].phase);
+        let kept = phases.filter(|phase| *phase != StepPhase::Skipped);
+        (progress.pacing.canary > 0 && !progress.is_canary_over && !self.undoes)
+            .then(|| kept.collect())
     }
 
     /// Whether a step has to wait for the pause after the canaries.
@@ -121,12 +115,10 @@ impl Operation {
     }
 
     fn are_canaries_done(&self) -> bool {
-        let done = |all: Vec<StepPhase>| {
-            all.iter()
-                .filter(|phase| **phase == StepPhase::Done)
-                .count()
-        };
-        (self.canaries().map(done)).is_some_and(|done| done >= self.progress.pacing.canary as usize)
+        self.canaries().is_some_and(|phases| {
+            let done = phases.iter().filter(|phase| **phase == StepPhase::Done);
+            done.count() >= self.progress.pacing.canary as usize
+        })
     }
 }
 
@@ -232,10 +224,7 @@ impl OperationWriter<'_> {
         let Some(why) = why.filter(|_| operation.paused.is_none()) else {
             return false;
         };
-        let progress = &mut self
-            .operation_mut(number)
-            .expect("it is under way")
-            .progress;
+        let progress = &mut self.running_mut(number).progress;
         progress.is_held = kind == OperationActionKind::PauseAfterCanary;
         progress.is_canary_over |= progress.is_held;
         self.pause_operation(cx, number, why);
@@ -251,26 +240,18 @@ impl OperationWriter<'_> {
             return false;
         }
         let planned = operation.planned_at(at);
-        let Ok(node) = DisruptionBudget::new(self.reader(), number, Gate::Begin)
-            .admit(planned)
-            .cloned()
-        else {
+        let admitted = DisruptionBudget::new(self.reader(), number, Gate::Begin).admit(planned);
+        let Ok(node) = admitted.cloned() else {
             return false;
         };
-        if operation.steps[at]
-            .node
-            .as_ref()
-            .is_some_and(|other| *other != node)
-        {
+        let before = operation.steps[at].node.as_ref();
+        if before.is_some_and(|other| *other != node) {
             // The step moves to another leader, whose agent knows nothing of it.
             self.give_back(cx, number, at);
             let record = &mut self.step_mut(number, at).record;
             (record.first_token, record.interruptions) = (FencingToken::ZERO, 0);
         }
-        let progress = &mut self
-            .operation_mut(number)
-            .expect("it is under way")
-            .progress;
+        let progress = &mut self.running_mut(number).progress;
         if operation.canaries().is_some() {
             progress.canaries.insert(at as u32);
         }
@@ -304,15 +285,9 @@ impl OperationWriter<'_> {
             self.take_leadership(cx, number, at, &node);
             return true;
         }
-        let group = self
-            .reader()
-            .stalled_handover(operation, at)
-            .map(|group| group.key.name.clone());
-        group.is_some_and(|name| {
-            self.group_writer()
-                .transfer(cx, &name, None, TransferMode::Handover)
-                .is_ok()
-        })
+        let group = self.reader().stalled_handover(operation, at);
+        let name = group.map(|group| group.key.name.clone());
+        name.is_some_and(|name| self.group_writer().hand_over(cx, &name, None))
     }
 
     fn order_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
@@ -352,12 +327,8 @@ impl OperationWriter<'_> {
     fn give_order(&mut self, number: OperationNumber, at: usize) {
         let operation = &self.operations.by_number[&number];
         let node = operation.steps[at].node.as_ref().expect("it has begun");
-        let agent = self
-            .reader()
-            .nodes()
-            .trusted_agent(node)
-            .expect("it was admitted")
-            .session;
+        let agent = self.nodes().trusted_agent(node);
+        let agent = agent.expect("it was admitted").session;
         let (planned, undoes) = (operation.planned_at(at), operation.undoes);
         let is_on_node = matches!(planned.on, StepPlace::Node(_));
         let session = self.sessions.session_of(node);
@@ -379,14 +350,12 @@ impl OperationWriter<'_> {
     }
 
     fn finish_step(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
-        if !self
-            .reader()
-            .is_back(&self.operations.by_number[&number], at)
-        {
+        let operation = &self.operations.by_number[&number];
+        if !self.reader().is_back(operation, at) {
             return false;
         }
         let now = self.now.time;
-        let operation = self.operation_mut(number).expect("it is under way");
+        let operation = self.running_mut(number);
         operation.progress.finished_at = Some(now);
         let phase = if operation.undoes {
             StepPhase::Undone
@@ -400,7 +369,7 @@ impl OperationWriter<'_> {
     /// Keeps a step's node in the budget while its command is stopped, and for at least `least_ms`.
     pub(super) fn note_stopping(&mut self, number: OperationNumber, at: usize, least_ms: u64) {
         let until = self.now.time.plus_ms(least_ms.max(STOP_MS) * 5 / 4);
-        let operation = self.operation_mut(number).expect("it is under way");
+        let operation = self.running_mut(number);
         let node = operation.steps[at].node.clone().expect("it was ordered");
         operation.progress.stopping.insert(node, until);
     }
@@ -411,13 +380,8 @@ impl OperationWriter<'_> {
         let phase = self.operations.by_number[&number].steps[at].phase;
         if let StepPhase::Ordered { session, .. } = phase {
             // An agent that is cut off stops the command within a TTL.
-            self.note_stopping(
-                number,
-                at,
-                self.sessions
-                    .get(session)
-                    .map_or(0, |session| session.ttl_ms),
-            );
+            let agent = self.sessions.get(session);
+            self.note_stopping(number, at, agent.map_or(0, |agent| agent.ttl_ms));
         }
     }
 

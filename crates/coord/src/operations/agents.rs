@@ -42,13 +42,8 @@ impl OperationWriter<'_> {
         cx: &mut Context<'_>,
         offer: &Offer<'_>,
     ) -> Result<bool, Rejection> {
-        let &Offer {
-            session,
-            node,
-            service_start,
-            seq,
-            ..
-        } = offer;
+        let (session, node) = (offer.session, offer.node);
+        let (service_start, seq) = (offer.service_start, offer.seq);
         self.sessions.unrevoked(session)?;
         validate::at_most(Quantity::AgentCommands, offer.commands.len(), WORDS_MAX)?;
         let before = self.operations.agents.present_on(node);
@@ -77,7 +72,7 @@ impl OperationWriter<'_> {
                     != (&health, service_start, seq)
             });
         if is_news {
-            if self.reader().nodes().facts(node).condition < Condition::Well
+            if self.nodes().facts(node).condition < Condition::Well
                 && !matches!(health, NodeHealth::Failing(_))
             {
                 self.group_writer().reconsider_node(cx, node);
@@ -132,7 +127,7 @@ impl OperationWriter<'_> {
         if !self.operations.agents.knows(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
-        let facts = self.reader().nodes().facts(node);
+        let facts = self.nodes().facts(node);
         let is_taken = facts.steps().is_taken;
         if facts.condition < Condition::Well {
             self.group_writer().reconsider_node(cx, node);

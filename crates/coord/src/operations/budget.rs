@@ -11,7 +11,7 @@ use quorate_types::{
 };
 
 use crate::groups::eligibility::Purpose;
-use crate::groups::group::Group;
+use crate::groups::group::{Group, PastTenure};
 use crate::nodes::Outage;
 use crate::nodes::facts::{Condition, NodeFacts};
 use crate::operations::{Operation, OperationReader, OperationStore, StepPhase};
@@ -84,11 +84,8 @@ impl<'a> Claims<'a> {
     fn new(reader: OperationReader<'a>, gate: Gate) -> Self {
         let mut claims = Self::default();
         for (number, operation) in reader.operations.running() {
-            for (at, step) in operation
-                .steps
-                .under_way()
-                .chain(operation.steps.unsettled())
-            {
+            let steps = &operation.steps;
+            for (at, step) in steps.under_way().chain(steps.unsettled()) {
                 let Some(node) = &step.node else { continue };
                 if step.is_under_way() && (gate == Gate::Begin || step.phase != StepPhase::Clearing)
                 {
@@ -127,11 +124,8 @@ struct Account<'a> {
 impl<'a> Account<'a> {
     fn new(reader: OperationReader<'a>, number: OperationNumber, claims: &Claims<'a>) -> Self {
         let operation = reader.operations.by_number[&number].as_ref();
-        let own = claims
-            .busy
-            .iter()
-            .filter(|(_, by)| **by == number)
-            .map(|(node, _)| *node);
+        let busy = claims.busy.iter();
+        let own = busy.filter_map(|(node, by)| (*by == number).then_some(*node));
         let counted: BTreeSet<_> = own
             .chain(operation.nodes())
             .chain(reader.operations.service_of(operation))
@@ -141,12 +135,11 @@ impl<'a> Account<'a> {
                 (Some(by), _) => Unavailable::Busy(*by),
                 _ if operation.progress.excluded.contains(node) => return None,
                 (_, Some(by)) => Unavailable::Unsettled(*by),
-                _ => (reader.nodes().outage_of(node).map(Unavailable::Down)).or_else(|| {
-                    reader
-                        .nodes()
-                        .unheard_session(node)
-                        .map(|_| Unavailable::Unheard)
-                })?,
+                _ => match reader.nodes().outage_of(node) {
+                    Some(outage) => Unavailable::Down(outage),
+                    None if reader.nodes().is_unheard(node) => Unavailable::Unheard,
+                    None => return None,
+                },
             };
             Some((node, why))
         });
@@ -239,19 +232,15 @@ impl<'a> DisruptionBudget<'a> {
 
     /// Whether steps under way use all of it.
     pub(super) fn is_spent(&self) -> bool {
-        let busy = self
-            .unavailable()
-            .values()
-            .filter(|why| matches!(why, Unavailable::Busy(_)));
+        let reasons = self.own.unavailable.values();
+        let busy = reasons.filter(|why| matches!(why, Unavailable::Busy(_)));
         busy.count() >= self.own.operation.plan.limits.at_once as usize
     }
 
     /// Whether only failing health commands of others keep a node, and no group needs it meanwhile.
     pub(super) fn awaits_only_health(&self, node: &'a NodeName) -> bool {
-        let mut others = self
-            .unavailable()
-            .iter()
-            .filter(|(other, _)| **other != node);
+        let unavailable = self.own.unavailable.iter();
+        let mut others = unavailable.filter(|(other, _)| **other != node);
         let needs = Needs {
             others: true,
             deposes: false,
@@ -268,10 +257,8 @@ impl<'a> DisruptionBudget<'a> {
     ) -> Result<&'a NodeName, Obstacle<'a>> {
         let (reader, limits) = (self.reader, &self.own.operation.plan.limits);
         let node = reader.node_of_step(planned)?;
-        let agent = reader
-            .nodes()
-            .trusted_agent(node)
-            .ok_or(Obstacle::NoAgent(node))?;
+        let agent = reader.nodes().trusted_agent(node);
+        let agent = agent.ok_or(Obstacle::NoAgent(node))?;
         if !reader.nodes().may_take_step(agent.session, node, planned) {
             return Err(Obstacle::ForeignAgent(node));
         }
@@ -285,11 +272,9 @@ impl<'a> DisruptionBudget<'a> {
             return Err(Obstacle::UnsavedTail(node, *id));
         }
         self.own.allow(node)?;
-        let mut others = self
-            .others
-            .iter()
-            .filter(|(_, account)| account.counted.contains(node));
-        if let Some((other, _)) = others.find(|(_, account)| account.allow(node).is_err()) {
+        let objects =
+            |account: &Account<'a>| account.counted.contains(node) && account.allow(node).is_err();
+        if let Some((other, _)) = self.others.iter().find(|(_, account)| objects(account)) {
             return Err(Obstacle::OtherBudget(*other));
         }
         let stays_in_office =
@@ -311,10 +296,8 @@ impl<'a> DisruptionBudget<'a> {
             deposes: may_restart(planned),
         };
         if let StepCondition::Follows(name) = &planned.after
-            && reader
-                .groups
-                .get(name)
-                .is_some_and(|group| cannot_hand_over(reader, group, node))
+            && let Some(group) = reader.groups.get(name)
+            && cannot_hand_over(reader, group, node)
         {
             return Err(Obstacle::PollWouldBlock(name));
         }
@@ -357,11 +340,8 @@ fn poll_needs(reader: OperationReader<'_>, group: &Group, node: &NodeName) -> bo
     );
     // An unhealthy node may just be lagging, and still answer. Only after a round of the poll has
     // timed out do we assume that it is down, and let a step restart it.
-    let is_stuck = group.phase == Phase::Polling
-        && group
-            .history
-            .last()
-            .is_some_and(|past| past.cause == Cause::Overdue && past.node.is_none());
+    let is_overdue = |past: &PastTenure| past.cause == Cause::Overdue && past.node.is_none();
+    let is_stuck = group.phase == Phase::Polling && group.history.last().is_some_and(is_overdue);
     let is_down =
         |facts: NodeFacts<'_>| facts.condition == Condition::Failing || facts.steps().is_taken;
     let may_mend = is_stuck && is_down(reader.nodes().facts(node));
@@ -429,21 +409,13 @@ impl OperationStore {
 
     /// All nodes of the services that an operation's nodes belong to.
     fn service_of<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a NodeName> {
-        let services = operation
-            .nodes()
-            .filter_map(|node| self.service_label(node));
-        let services: BTreeSet<_> = services.collect();
-        let all = self
-            .agents
-            .known()
-            .take(if services.is_empty() { 0 } else { usize::MAX });
-        all.filter(move |(_, known)| {
-            known
-                .labels
-                .get(SERVICE_LABEL)
-                .is_some_and(|value| services.contains(value))
+        let nodes = operation.nodes();
+        let services: BTreeSet<_> = nodes.filter_map(|node| self.service_label(node)).collect();
+        let all = (!services.is_empty()).then(|| self.agents.known());
+        all.into_iter().flatten().filter_map(move |(node, known)| {
+            let service = known.labels.get(SERVICE_LABEL)?;
+            services.contains(service).then_some(node)
         })
-        .map(|(node, _)| node)
     }
 }
 
@@ -455,12 +427,14 @@ impl<'a> OperationReader<'a> {
     ) -> Result<&'a NodeName, Obstacle<'a>> {
         match &planned.on {
             StepPlace::Node(node) => Ok(node),
-            StepPlace::Leader(name) => self
-                .groups
-                .get(name)
-                .filter(|group| matches!(group.phase, Phase::Active | Phase::Draining))
-                .and_then(|group| group.tenure.as_ref()?.node.as_ref())
-                .ok_or(Obstacle::NoLeader(name)),
+            StepPlace::Leader(name) => {
+                let group = self
+                    .groups
+                    .get(name)
+                    .filter(|group| group.phase.is_believed());
+                let leader = group.and_then(|group| group.holder_node());
+                leader.ok_or(Obstacle::NoLeader(name))
+            }
         }
     }
 }

@@ -44,10 +44,7 @@ impl StepFacts for OperationStore {
     }
 
     fn operation_on(&self, group: &GroupName) -> Option<OperationNumber> {
-        Some(
-            self.running()
-                .find(|(_, operation)| operation.groups.contains(group))?
-                .0,
-        )
+        self.running()
+            .find_map(|(number, operation)| operation.groups.contains(group).then_some(number))
     }
 }

@@ -121,10 +121,8 @@ impl Subcommand for OperationCommand {
             Self::Planned(_) | Self::Offer { .. } | Self::EndStep { .. } => None,
             Self::Start(start) => {
                 let (title, steps) = (start.0.title.clone(), start.0.steps().count());
-                Some((
-                    Message::StartOperation { title, steps },
-                    subjects_of(&start.0),
-                ))
+                let what = Message::StartOperation { title, steps };
+                Some((what, subjects_of(&start.0)))
             }
             &Self::Cancel(operation) => Some((Message::CancelOperation { operation }, Vec::new())),
             Self::Exclude(operation, node) => {
@@ -209,13 +207,10 @@ impl OperationCommand {
                 step,
                 attempt,
                 report,
-            } => writer.end_step(
-                cx,
-                envelope,
-                *session,
-                (*operation, *step, *attempt),
-                report,
-            ),
+            } => {
+                let order = (*operation, *step, *attempt);
+                writer.end_step(cx, envelope, *session, order, report)
+            }
         }
     }
 }

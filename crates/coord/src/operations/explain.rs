@@ -63,10 +63,8 @@ impl OperationReader<'_> {
     }
 
     fn explain_handover(&self, step: &Step) -> String {
-        let session = step
-            .node
-            .as_ref()
-            .and_then(|node| self.sessions.session_of(node));
+        let node = step.node.as_ref();
+        let session = node.and_then(|node| self.sessions.session_of(node));
         let mut held = session.into_iter().flat_map(|id| self.groups.held_by(id));
         match held.find(|group| self.group_reader().awaits_healthy_successor(group)) {
             Some(group) => format!(
@@ -78,16 +76,10 @@ impl OperationReader<'_> {
     }
 
     fn explain_return(&self, step: &Step) -> String {
-        let outage = step
-            .node
-            .as_ref()
-            .and_then(|node| self.nodes().outage_of(node));
-        match outage {
+        let node = step.node.as_ref();
+        match node.and_then(|node| self.nodes().outage_of(node)) {
             Some(outage) => format!("its node is to come back: {outage}"),
-            None if step
-                .node
-                .as_ref()
-                .is_some_and(|node| self.shard_reader().is_opening_copies(node)) =>
+            None if node.is_some_and(|node| self.shard_reader().is_opening_copies(node)) =>
             {
                 "its node is to come back: it has not opened all its replicas".into()
             }
@@ -143,17 +135,12 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
             format!("node {node:?} has unsaved writes; see `quorate divergence show {id}`")
         }
         Obstacle::Exhausted(own) => {
-            let others = || {
-                budget
-                    .unavailable()
-                    .iter()
-                    .filter(|(node, _)| **node != own)
-            };
-            let named = others()
-                .take(2)
-                .map(|(node, why)| explain_unavailable(node, *why));
+            let unavailable = budget.unavailable().iter();
+            let others = unavailable.filter(|(node, _)| **node != own);
+            let named = others.clone().take(2);
+            let named = named.map(|(node, why)| explain_unavailable(node, *why));
             let named = named.collect::<Vec<_>>().join(", ");
-            match others().count() {
+            match others.count() {
                 ..=2 => format!("unavailable: {named}"),
                 count => format!("unavailable: {named}, and {} more", count - 2),
             }
@@ -162,11 +149,8 @@ fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> St
             format!("operation {other} runs a step, and allows no more")
         }
         Obstacle::LabelExhausted(label, value) => {
-            format!(
-                "a node with {}={} is unavailable",
-                excerpt(label),
-                excerpt(value.unwrap_or("-"))
-            )
+            let (label, value) = (excerpt(label), excerpt(value.unwrap_or("-")));
+            format!("a node with {label}={value} is unavailable")
         }
         Obstacle::PollWouldBlock(group) => format!(
             "group {group:?} would elect no successor: a node that must answer its poll is away, unhealthy or in a step"

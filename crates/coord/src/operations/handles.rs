@@ -84,6 +84,10 @@ impl OperationWriter<'_> {
         }
     }
 
+    pub(super) fn nodes(&self) -> Nodes<'_> {
+        self.reader().nodes()
+    }
+
     pub(super) fn group_writer(&mut self) -> GroupWriter<'_> {
         GroupWriter {
             groups: self.groups,
@@ -121,21 +125,14 @@ impl Trial for OperationTrial<'_> {
     type Action = OperationAction;
 
     fn apply(&mut self, cx: &mut Context<'_>, action: &OperationAction) -> bool {
-        let OperationReader {
-            shards,
-            divergences,
-            roles,
-            now,
-            ..
-        } = self.base;
         let mut writer = OperationWriter {
             operations: &mut self.operations,
             groups: &mut self.groups,
             sessions: &mut self.sessions,
-            shards,
-            divergences,
-            roles,
-            now,
+            shards: self.base.shards,
+            divergences: self.base.divergences,
+            roles: self.base.roles,
+            now: self.base.now,
         };
         writer.apply_operation_action(cx, action)
     }

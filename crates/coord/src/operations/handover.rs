@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_types::{
-    GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition, TransferMode,
-};
+use quorate_types::{GroupName, NodeAdmission, NodeName, OperationNumber, Phase, StepCondition};
 
 use crate::context::Context;
 use crate::groups::group::Group;
@@ -33,7 +31,7 @@ impl<'a> OperationReader<'a> {
 
     pub(super) fn held_by(&self, group: &GroupName, node: &NodeName) -> Option<&'a Group> {
         let group = self.groups.get(group)?;
-        (group.tenure.as_ref()?.node.as_ref() == Some(node)).then_some(group)
+        (group.holder_node() == Some(node)).then_some(group)
     }
 
     /// The group that a clearing step waits for, if no handover of it is pending: the holder
@@ -50,10 +48,8 @@ impl<'a> OperationReader<'a> {
     /// Whether a node that a step needs drained may lead: it had no session when the step began, or
     /// an operator has opened it.
     pub(super) fn lacks_drain(&self, operation: &Operation, at: usize) -> bool {
-        let node = operation.steps[at]
-            .node
-            .as_ref()
-            .and_then(|node| self.sessions.node(node));
+        let name = operation.steps[at].node.as_ref();
+        let node = name.and_then(|node| self.sessions.node(node));
         operation.planned_at(at).after == StepCondition::Drained
             && node.is_some_and(|node| node.admission != NodeAdmission::Draining)
     }
@@ -68,11 +64,8 @@ impl OperationWriter<'_> {
         at: usize,
         node: &NodeName,
     ) {
-        match self.operations.by_number[&number]
-            .planned_at(at)
-            .after
-            .clone()
-        {
+        let operation = &self.operations.by_number[&number];
+        match operation.planned_at(at).after.clone() {
             StepCondition::Nothing => {}
             StepCondition::Drained => {
                 let admission = self.sessions.node(node).map(|node| node.admission);
@@ -92,9 +85,7 @@ impl OperationWriter<'_> {
                 let held = self.reader().held_by(&group, node);
                 if held.is_some_and(|group| !group.has_requested_handover()) {
                     // A group that cannot move keeps the step waiting.
-                    let _ = self
-                        .group_writer()
-                        .transfer(cx, &group, None, TransferMode::Handover);
+                    self.group_writer().hand_over(cx, &group, None);
                 }
             }
         }
@@ -114,15 +105,12 @@ impl OperationWriter<'_> {
         let heir = self.operations.running().find_map(|(other, operation)| {
             let failed = (operation.steps.unsettled())
                 .filter(|(_, step)| step.phase == StepPhase::Failed && !is_back);
-            let (place, _) = operation
-                .steps
-                .under_way()
-                .chain(failed)
-                .find(|(place, step)| {
-                    (other, *place) != (number, at)
-                        && step.node.as_ref() == Some(&node)
-                        && operation.planned_at(*place).after == StepCondition::Drained
-                })?;
+            let mut claiming = operation.steps.under_way().chain(failed);
+            let (place, _) = claiming.find(|(place, step)| {
+                (other, *place) != (number, at)
+                    && step.node.as_ref() == Some(&node)
+                    && operation.planned_at(*place).after == StepCondition::Drained
+            })?;
             Some((other, place))
         });
         match heir.filter(|_| self.now.has(Rule::StepsShareDrains)) {
@@ -141,8 +129,7 @@ impl OperationWriter<'_> {
     }
 
     fn end_drain(&mut self, cx: &mut Context<'_>, node: &NodeName, admission: NodeAdmission) {
-        if (self.sessions.node(node)).is_some_and(|node| node.admission == NodeAdmission::Draining)
-        {
+        if self.sessions.has_admission(node, NodeAdmission::Draining) {
             let admitted = self.group_writer().admit_node(cx, node, admission);
             admitted.expect("a known node can be admitted");
         }
@@ -151,10 +138,8 @@ impl OperationWriter<'_> {
     /// An operator decides about a node: steps that drained it do not open it again.
     pub(crate) fn keep_admission(&mut self, node: &NodeName) {
         let drained = self.operations.iter().flat_map(|(number, operation)| {
-            let here = operation
-                .steps
-                .drained()
-                .filter(|(_, step)| step.node.as_ref() == Some(node));
+            let steps = operation.steps.drained();
+            let here = steps.filter(|(_, step)| step.node.as_ref() == Some(node));
             here.map(move |(at, _)| (number, at))
         });
         for (number, at) in drained.collect::<Vec<_>>() {

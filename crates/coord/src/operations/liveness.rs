@@ -13,7 +13,7 @@ const STEADY_TTLS: u64 = 3;
 impl OperationReader<'_> {
     pub(super) fn awaits_keep_alives(&self, step: &Step) -> bool {
         step.phase == StepPhase::Returning
-            && (step.node.as_ref()).is_some_and(|node| self.nodes().unheard_session(node).is_some())
+            && (step.node.as_ref()).is_some_and(|node| self.nodes().is_unheard(node))
     }
 }
 
@@ -23,11 +23,8 @@ impl OperationWriter<'_> {
         // A session that is ending is still filed with its node.
         let old_session =
             (self.sessions.session_of(node)).filter(|id| self.sessions.get(*id).is_some());
-        let since = self
-            .operations
-            .agents
-            .doubt_of(node)
-            .map_or(since, |doubt| doubt.since.max(since));
+        let before = self.operations.agents.doubt_of(node);
+        let since = before.map_or(since, |doubt| doubt.since.max(since));
         if self.operations.agents.knows(node) {
             self.agents_mut()
                 .set_doubt(node, Doubt { since, old_session });
@@ -36,7 +33,7 @@ impl OperationWriter<'_> {
 
     /// Call it when a service's session ends. `ttl_ms` is the TTL of that session.
     pub(super) fn note_service_stopped(&mut self, node: &NodeName, ttl_ms: u64) {
-        let wait_ms = if self.reader().nodes().facts(node).steps().is_restarting {
+        let wait_ms = if self.nodes().facts(node).steps().is_restarting {
             0
         } else {
             STEADY_TTLS * ttl_ms
@@ -54,11 +51,8 @@ impl OperationWriter<'_> {
         let Some(node) = self.sessions.node_name(session).cloned() else {
             return false;
         };
-        let is_over = self
-            .operations
-            .agents
-            .doubt_of(&node)
-            .is_some_and(|doubt| doubt.since <= at);
+        let doubt = self.operations.agents.doubt_of(&node);
+        let is_over = doubt.is_some_and(|doubt| doubt.since <= at);
         if is_over {
             self.agents_mut().end_doubt(&node);
             self.group_writer().reconsider_node(cx, &node);

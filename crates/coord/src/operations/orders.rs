@@ -10,6 +10,7 @@ use quorate_types::{
 };
 
 use super::{OVER_MAX, WORDS_MAX};
+use crate::command::validate::{at_most, within};
 use crate::command::{Envelope, validate};
 use crate::context::Context;
 use crate::level::Rule;
@@ -42,41 +43,27 @@ fn check_not_restored(number: OperationNumber, operation: &Operation) -> Result<
 }
 
 fn check_pacing(pacing: &OperationPacing) -> Result<(), Rejection> {
-    validate::at_most(Quantity::Canaries, pacing.canary, CANARIES_MAX)?;
-    validate::at_most(Quantity::StepDelay, pacing.delay_ms, WAIT_MS_MAX)?;
-    validate::within(
-        Quantity::WaitMax,
-        pacing.wait_max_ms,
-        WAIT_MS_MIN,
-        WAIT_MS_MAX,
-    )?;
+    at_most(Quantity::Canaries, pacing.canary, CANARIES_MAX)?;
+    at_most(Quantity::StepDelay, pacing.delay_ms, WAIT_MS_MAX)?;
+    let wait_ms = pacing.wait_max_ms;
+    within(Quantity::WaitMax, wait_ms, WAIT_MS_MIN, WAIT_MS_MAX)?;
     if let Some(window) = &pacing.window {
-        validate::within(
-            Quantity::WindowDays,
-            window.days,
-            1,
-            MaintenanceWindow::EVERY_DAY,
-        )?;
-        validate::at_most(
-            Quantity::WindowOpening,
-            window.opens_minute,
-            DAY_MINUTES - 1,
-        )?;
-        validate::within(Quantity::WindowLength, window.minutes, 1, DAY_MINUTES)?;
+        let (days, opens) = (window.days, window.opens_minute);
+        within(Quantity::WindowDays, days, 1, MaintenanceWindow::EVERY_DAY)?;
+        at_most(Quantity::WindowOpening, opens, DAY_MINUTES - 1)?;
+        within(Quantity::WindowLength, window.minutes, 1, DAY_MINUTES)?;
     }
     Ok(())
 }
 
 fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
-    validate::within(Quantity::Steps, plan.steps().count(), 1, STEPS_MAX)?;
+    within(Quantity::Steps, plan.steps().count(), 1, STEPS_MAX)?;
     let limits = &plan.limits;
+    let per_label = limits.per_label.as_ref().map_or(1, |(_, most)| *most);
     let positive = [
         (Quantity::NodesAtOnce, limits.at_once),
         (Quantity::Tries, limits.tries),
-        (
-            Quantity::NodesPerLabel,
-            limits.per_label.as_ref().map_or(1, |(_, most)| *most),
-        ),
+        (Quantity::NodesPerLabel, per_label),
     ];
     for (what, found) in positive {
         if found == 0 {
@@ -85,7 +72,7 @@ fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
     }
     for step in plan.steps() {
         if !step.arguments.is_empty() {
-            validate::within(Quantity::StepArguments, step.arguments.len(), 1, WORDS_MAX)?;
+            within(Quantity::StepArguments, step.arguments.len(), 1, WORDS_MAX)?;
         }
     }
     Ok(())
@@ -93,14 +80,11 @@ fn check_plan(plan: &OperationPlan) -> Result<(), Rejection> {
 
 /// The limits that level 3 adds to a plan.
 fn check_stages(plan: &OperationPlan) -> Result<(), Rejection> {
-    validate::at_most(Quantity::Stages, plan.stages.len(), STEPS_MAX)?;
-    validate::at_most(Quantity::TitleSize, plan.title.len(), TITLE_BYTES_MAX)?;
-    let longest = plan.stages.iter().map(|stage| stage.name.len()).max();
-    validate::at_most(
-        Quantity::StageNameSize,
-        longest.unwrap_or(0),
-        TITLE_BYTES_MAX,
-    )
+    at_most(Quantity::Stages, plan.stages.len(), STEPS_MAX)?;
+    at_most(Quantity::TitleSize, plan.title.len(), TITLE_BYTES_MAX)?;
+    let sizes = plan.stages.iter().map(|stage| stage.name.len());
+    let longest = sizes.max().unwrap_or(0);
+    at_most(Quantity::StageNameSize, longest, TITLE_BYTES_MAX)
 }
 
 impl OperationStore {
@@ -120,12 +104,10 @@ impl OperationReader<'_> {
             StepPlace::Node(_) => None,
         });
         let sessions: BTreeSet<_> = groups.flat_map(|group| group.contenders.keys()).collect();
-        let nodes = sessions
-            .into_iter()
-            .filter_map(|id| self.sessions.get(*id)?.node.clone());
-        nodes
-            .filter(|node| self.operations.agents.knows(node))
-            .collect()
+        let ids = sessions.into_iter();
+        let nodes = ids.filter_map(|id| self.sessions.node_name(*id));
+        let with_agents = nodes.filter(|node| self.operations.agents.knows(node));
+        with_agents.cloned().collect()
     }
 
     /// Refuses a plan whose work on groups would miss data. The groups may have changed since it
@@ -142,28 +124,19 @@ impl OperationReader<'_> {
             return refuse(Message::StepContradicts { step });
         }
         let resharding = self.shard_reader().resharding();
-        if let Some(group) = operation
-            .groups
-            .iter()
-            .find(|name| resharding.contains(name))
-        {
-            return refuse(Message::GroupReshards {
-                group: group.clone(),
-            });
+        let mut planned = operation.groups.iter();
+        if let Some(group) = planned.clone().find(|name| resharding.contains(name)) {
+            let group = group.clone();
+            return refuse(Message::GroupReshards { group });
         }
         let Some(prefix) = &operation.progress.pacing.covers else {
             return Ok(());
         };
         let names = self.groups.with_prefix(prefix).map(|group| &group.key.name);
         let mut missed = names.filter(|name| !operation.groups.contains(*name));
-        let mut gone = operation
-            .groups
-            .iter()
-            .filter(|name| self.groups.get(name).is_none());
-        match missed.next().or_else(|| gone.next()) {
-            Some(group) => refuse(Message::PlanOutdated {
-                group: group.clone(),
-            }),
+        let gone = || planned.find(|name| self.groups.get(name).is_none());
+        match missed.next().or_else(gone).cloned() {
+            Some(group) => refuse(Message::PlanOutdated { group }),
             None => Ok(()),
         }
     }
@@ -186,14 +159,10 @@ impl OperationWriter<'_> {
         if self.now.has(Rule::SizeLimits) {
             check_stages(plan)?;
         }
-        let under_way = self
-            .operations
-            .iter()
-            .filter(|(_, operation)| !operation.is_over)
-            .count();
-        validate::at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
+        let under_way = self.operations.running().count();
+        at_most(Quantity::Operations, under_way + 1, OPERATIONS_MAX)?;
         let steps = plan.steps().map(|planned| {
-            let mut step = Step::new();
+            let mut step = Step::default();
             if let StepPlace::Node(node) = &planned.on {
                 step.label = self.reader().limit_label(plan, node).cloned();
             }
@@ -265,9 +234,8 @@ impl OperationWriter<'_> {
         match order {
             OperationOrder::Pause => {}
             OperationOrder::Resume => {
-                if let Some(why) = operation
-                    .failure()
-                    .filter(|_| operation.is_stopped_by_failures())
+                if let Some(why) = operation.failure()
+                    && operation.is_stopped_by_failures()
                 {
                     return Err(cannot(number, Message::CannotResume { why: Box::new(why) }));
                 }
@@ -303,11 +271,11 @@ impl OperationWriter<'_> {
         at: u32,
     ) -> Result<(), Rejection> {
         let operation = &self.operations.by_number[&number];
-        validate::within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
+        within(Quantity::Step, at as usize, 0, operation.steps.len() - 1)?;
         let step = &operation.steps[at as usize];
         let down = match &operation.planned_at(at as usize).on {
             // A session that is only in doubt, as each is after a step, is no outage.
-            StepPlace::Node(node) => self.reader().nodes().outage_of(node).map(|_| node.clone()),
+            StepPlace::Node(node) => self.nodes().outage_of(node).map(|_| node.clone()),
             StepPlace::Leader(_) => None,
         };
         if matches!(step.phase, StepPhase::Ordered { .. }) || step.is_over() && down.is_none() {
@@ -410,11 +378,8 @@ impl OperationWriter<'_> {
         if steps.is_none() && !is_known && !operation.progress.leaders.contains(node) {
             return Err(Rejection::UnknownNode { node: node.clone() });
         }
-        let open = steps
-            .into_iter()
-            .flatten()
-            .filter(|at| !operation.steps[*at].is_over());
-        let open: Vec<_> = open.collect();
+        let mut open = steps.unwrap_or_default();
+        open.retain(|at| !operation.steps[*at].is_over());
         operation.progress.excluded.insert(node.clone());
         if !operation.progress.is_held {
             operation.paused = None;

@@ -70,6 +70,13 @@ pub struct OperationProgress {
     pub(super) finished_at: Option<ClusterTime>,
 }
 
+impl OperationProgress {
+    /// When the delay after the last finished step ends.
+    pub(super) fn rested_at(&self) -> Option<ClusterTime> {
+        Some(self.finished_at?.plus_ms(self.pacing.delay_ms))
+    }
+}
+
 /// The stored form, in the order of the operations and their steps.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Level3Part {
@@ -95,11 +102,8 @@ impl OperationStore {
 
     pub(crate) fn load_level3_part(&mut self, part: Level3Part) -> Result<(), &'static str> {
         let stored = part.operations.iter().map(|(_, records)| records.len());
-        if !stored.eq(self
-            .by_number
-            .values()
-            .map(|operation| operation.steps.len()))
-        {
+        let operations = self.by_number.values();
+        if !stored.eq(operations.map(|operation| operation.steps.len())) {
             return Err("the records of steps do not match the operations");
         }
         for (operation, (progress, records)) in self.by_number.values_mut().zip(part.operations) {
@@ -134,19 +138,11 @@ impl OperationWriter<'_> {
             self.agents_mut()
                 .remember(node, agent, (NodeHealth::Unchecked, Revision::ZERO), 0);
         }
-        let running: Vec<_> = self
-            .operations
-            .running()
-            .map(|(number, _)| number)
-            .collect();
-        for number in running {
+        let running = self.operations.running().map(|(number, _)| number);
+        for number in running.collect::<Vec<_>>() {
             let operation = Arc::clone(&self.operations.by_number[&number]);
-            for (at, (step, planned)) in operation
-                .steps
-                .iter()
-                .zip(operation.plan.steps())
-                .enumerate()
-            {
+            let steps = operation.steps.iter().zip(operation.plan.steps());
+            for (at, (step, planned)) in steps.enumerate() {
                 // After an abort, finished steps are `Waiting` for their undo. Their nodes are up.
                 let awaits_undo =
                     operation.undoes && step.phase == StepPhase::Waiting && step.failed == 0;

@@ -1,6 +1,5 @@
 //! The orders that agents have, their reports, and orders that are taken back.
 
-use quorate_record::Change;
 use quorate_text::{Message, StepEnd};
 use quorate_types::{
     FencingToken, OperationNumber, SessionId, SessionKey, StepCondition, StepOrder, StepOutcome,
@@ -90,11 +89,7 @@ impl OperationStore {
             end,
             undoes: operation.undoes,
         };
-        cx.notes.steps.push(Change::Step {
-            operation: number,
-            node,
-            what: what.into(),
-        });
+        cx.notes.add_step(number, node, what);
     }
 }
 
@@ -170,8 +165,7 @@ impl OperationWriter<'_> {
         // process that is its own agent proves with its report that it lives.
         let in_doubt = (operation.steps[at].node.clone())
             .filter(|node| {
-                may_restart(operation.planned_at(at))
-                    || !self.reader().nodes().facts(node).passes_health
+                may_restart(operation.planned_at(at)) || !self.nodes().facts(node).passes_health
             })
             .filter(|node| self.sessions.session_of(node) != Some(session.id));
         if let Some(node) = in_doubt {
@@ -212,13 +206,7 @@ impl OperationWriter<'_> {
         };
         if has_records {
             let keeps_output = is_small || report.outcome != StepOutcome::Done;
-            let kept = |text| {
-                if keeps_output {
-                    tail(text)
-                } else {
-                    String::new()
-                }
-            };
+            let kept = |text| tail(if keeps_output { text } else { "" });
             let record = &mut step.record;
             (record.stdout, record.stderr) = (kept(&report.stdout), kept(&report.stderr));
             (record.ended, record.reported_at, record.interruptions) = (wall, now, 0);
@@ -248,12 +236,8 @@ impl OperationWriter<'_> {
                 if let StepPhase::Ordered { session, .. } = step.phase {
                     // A revoked agent may work until its session is over.
                     let is_interrupted = self.sessions.get(session).is_none();
-                    let lacks_role = |node| {
-                        !self
-                            .reader()
-                            .nodes()
-                            .may_run(session, node, operation.planned_at(at))
-                    };
+                    let planned = operation.planned_at(at);
+                    let lacks_role = |node| !self.nodes().may_run(session, node, planned);
                     let has_moved = !self.reader().is_in_place(operation, at)
                         || !is_interrupted && step.node.as_ref().is_some_and(lacks_role);
                     if is_interrupted || has_moved {

@@ -34,10 +34,8 @@ pub(super) enum Hold {
 impl<'a> OperationReader<'a> {
     pub(crate) fn plan_operation_actions(&self, input: &PlanInput) -> Draft<OperationTrial<'a>> {
         let mut draft = Draft::new(OperationTrial::new(*self));
-        let stopping = self
-            .operations
-            .iter()
-            .flat_map(|(_, operation)| operation.progress.stopping.values());
+        let operations = self.operations.iter();
+        let stopping = operations.flat_map(|(_, operation)| operation.progress.stopping.values());
         if let Some(until) = stopping.filter(|until| **until > self.now.time).min() {
             draft.wake_by(*until);
         }
@@ -57,10 +55,8 @@ impl<'a> OperationReader<'a> {
     fn note_keep_alives(&self, draft: &mut Draft<OperationTrial<'_>>, input: &PlanInput) {
         for (id, since) in self.nodes().unheard_sessions() {
             // A keep-alive that the process sent before it died may still be on its way.
-            let in_flight_ms = self
-                .sessions
-                .get(id)
-                .map_or(0, |session| (session.ttl_ms / 10).min(1_000));
+            let session = self.sessions.get(id);
+            let in_flight_ms = session.map_or(0, |session| (session.ttl_ms / 10).min(1_000));
             let since = since.plus_ms(in_flight_ms);
             let Some(at) = input.heard.get(&id).filter(|at| **at >= since) else {
                 draft.wake_by(since.max(self.now.time.plus_ms(LISTEN_MS)));
@@ -92,10 +88,7 @@ impl<'a> OperationReader<'a> {
         if self.now.is_degraded && !operation.undoes {
             return Some(Hold::Degraded);
         }
-        let rested = progress
-            .finished_at
-            .map(|at| at.plus_ms(progress.pacing.delay_ms));
-        if let Some(due) = rested.filter(|due| *due > self.now.time) {
+        if let Some(due) = progress.rested_at().filter(|due| *due > self.now.time) {
             return Some(Hold::Delay(due));
         }
         let (opens, _) = progress.pacing.window?.around(wall)?;
@@ -157,10 +150,8 @@ impl Scheduler<'_, '_> {
             if let Some(at) = search.cooled_at {
                 self.draft.wake_by(at);
             }
-            if !search
-                .found
-                .is_some_and(|at| self.propose(Kind::Begin(at as u32)))
-            {
+            let begin = search.found.map(|at| Kind::Begin(at as u32));
+            if !begin.is_some_and(|begin| self.propose(begin)) {
                 return self.await_progress(search.due);
             }
         }
@@ -171,10 +162,8 @@ impl Scheduler<'_, '_> {
             return;
         }
         let reader = self.draft.trial.reader();
-        match reader
-            .stalled_handover(operation, at)
-            .map(|group| group.calm_until)
-        {
+        let stalled = reader.stalled_handover(operation, at);
+        match stalled.map(|group| group.calm_until) {
             // Asking at once would loop with a holder that declines.
             Some(due) if due > reader.now.time => self.draft.wake_by(due),
             _ => drop(self.propose(Kind::HandOver(at as u32))),
@@ -185,9 +174,9 @@ impl Scheduler<'_, '_> {
     fn next_step(&self) -> Search {
         let (reader, operation) = (self.draft.trial.reader(), self.operation());
         let mut budget = DisruptionBudget::new(reader, self.number, Gate::Begin);
-        let (mut due, mut cooled_at): (Option<ClusterTime>, Option<ClusterTime>) = (None, None);
+        let mut search = Search::default();
         if budget.is_spent() {
-            return Search::default();
+            return search;
         }
         let (stage, planned) = operation.current_stage();
         let waiting = stage
@@ -198,11 +187,10 @@ impl Scheduler<'_, '_> {
                 None => {
                     let admitted = budget.admit(planned);
                     if let Err(Obstacle::Strands { group, .. }) = admitted {
-                        let end = reader
-                            .groups
-                            .get(group)
+                        let group = reader.groups.get(group);
+                        let end = group
                             .and_then(|group| reader.group_reader().contest(group).cooldown_end());
-                        cooled_at = cooled_at.into_iter().chain(end).min();
+                        search.cooled_at = search.cooled_at.into_iter().chain(end).min();
                     }
                     return Some((at, admitted.ok()?));
                 }
@@ -212,15 +200,13 @@ impl Scheduler<'_, '_> {
                 Some(Hold::Degraded) => reader.now.time.plus_ms(WALL_CHECK_MS),
                 Some(Hold::Window(ms)) => reader.now.time.plus_ms(ms.min(WALL_CHECK_MS)),
             };
-            due = Some(due.map_or(held_until, |until| until.min(held_until)));
+            search.due = Some(search.due.map_or(held_until, |due| due.min(held_until)));
             None
         });
         let found = if operation.progress.pacing.leaders_last {
             ready.min_by_key(|(at, node)| {
-                let tenures = reader
-                    .sessions
-                    .node(node)
-                    .map_or(0, |found| found.load.tenures);
+                let found = reader.sessions.node(node);
+                let tenures = found.map_or(0, |found| found.load.tenures);
                 (tenures, if self.undoes { usize::MAX - at } else { *at })
             })
         } else if self.undoes {
@@ -228,12 +214,8 @@ impl Scheduler<'_, '_> {
         } else {
             ready.next()
         };
-        let found = found.map(|(at, _)| at);
-        Search {
-            found,
-            due,
-            cooled_at,
-        }
+        search.found = found.map(|(at, _)| at);
+        search
     }
 
     /// Pauses an operation that nothing will advance, or sets the time to look again.
@@ -246,18 +228,13 @@ impl Scheduler<'_, '_> {
         let is_idle = steps.under_way().next().is_none();
         let budget = DisruptionBudget::new(reader, self.number, Gate::Begin);
         let unavailable = budget.unavailable();
-        let failed = steps
-            .failed()
-            .iter()
-            .filter_map(|at| steps[*at].node.as_ref());
+        let positions = steps.failed().iter();
+        let failed = positions.filter_map(|at| steps[*at].node.as_ref());
         // Keep-alives end a doubt soon, or else the session ends.
         let stays_down = |why: &Unavailable<'_>| *why != Unavailable::Unheard;
         let failed = failed.filter(|node| unavailable.get(node).is_some_and(stays_down));
-        let has_failed_canary = !steps.failed().is_empty()
-            && steps
-                .open()
-                .iter()
-                .all(|at| steps.failed().contains(at) || operation.awaits_canary(*at));
+        let is_held_up = |at: &usize| steps.failed().contains(at) || operation.awaits_canary(*at);
+        let has_failed_canary = !steps.failed().is_empty() && steps.open().iter().all(is_held_up);
         if is_idle
             && (has_failed_canary || failed.count() >= operation.plan.limits.at_once as usize)
         {
@@ -267,10 +244,8 @@ impl Scheduler<'_, '_> {
         // A running step has its agent's timeout, and another operation has its own deadline.
         let runs = |step: &Step| matches!(step.phase, StepPhase::Ordered { .. });
         let awaits_other = |why: &Unavailable<'_>| matches!(why, Unavailable::Busy(by) if reader.operations.by_number[by].paused.is_none());
-        let is_paced = due.is_some()
-            && steps
-                .unsettled()
-                .all(|(_, step)| step.phase == StepPhase::Failed);
+        let has_failed = |(_, step): (usize, &Step)| step.phase == StepPhase::Failed;
+        let is_paced = due.is_some() && steps.unsettled().all(has_failed);
         if steps.under_way().any(|(_, step)| runs(step))
             || is_idle && (is_paced || unavailable.values().any(awaits_other))
         {
@@ -295,36 +270,24 @@ impl Scheduler<'_, '_> {
         let (reader, operation) = (self.draft.trial.reader(), self.operation());
         let progress = &operation.progress;
         let shares_nodes = |other: &Operation| {
-            other
-                .by_node
-                .keys()
-                .any(|node| operation.by_node.contains_key(node))
+            let mut nodes = other.by_node.keys();
+            nodes.any(|node| operation.by_node.contains_key(node))
         };
         let later = reader.operations.iter().filter(|(_, other)| {
             other.progress.advanced_at > progress.advanced_at && shares_nodes(other)
         });
-        let rested = progress
-            .finished_at
-            .map(|at| at.plus_ms(progress.pacing.delay_ms));
-        let window = progress
-            .pacing
-            .window
-            .and_then(|window| window.around(self.input.wall));
-        let opened =
-            window
-                .filter(|(opens, _)| *opens <= self.input.wall)
-                .map(|(opens, closes)| {
-                    let open_ms = self.input.wall.0 - opens.0;
-                    // A short window must not close before the deadline, night after night.
-                    let head_start_ms = progress
-                        .pacing
-                        .wait_max_ms
-                        .saturating_sub((closes.0 - opens.0) / 2);
-                    ClusterTime(reader.now.time.0.saturating_sub(open_ms + head_start_ms))
-                });
+        let (pacing, wall) = (&progress.pacing, self.input.wall);
+        let window = pacing.window.and_then(|window| window.around(wall));
+        let open = window.filter(|(opens, _)| *opens <= wall);
+        let opened = open.map(|(opens, closes)| {
+            let open_ms = wall.0 - opens.0;
+            // A short window must not close before the deadline, night after night.
+            let head_start_ms = pacing.wait_max_ms.saturating_sub((closes.0 - opens.0) / 2);
+            ClusterTime(reader.now.time.0.saturating_sub(open_ms + head_start_ms))
+        });
         let times = later
             .map(|(_, other)| other.progress.advanced_at)
-            .chain(rested)
+            .chain(progress.rested_at())
             .chain(opened)
             .chain([reader.now.mode_changed_at]);
         times.fold(progress.advanced_at, ClusterTime::max)

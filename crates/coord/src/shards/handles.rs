@@ -46,19 +46,12 @@ pub(crate) struct ShardTrial<'a> {
 
 impl<'a> ShardReader<'a> {
     pub(crate) fn group_reader(&self) -> GroupReader<'a> {
-        let Self {
-            shards,
-            groups,
-            sessions,
-            nodes,
-            now,
-        } = *self;
         GroupReader {
-            groups,
-            sessions,
-            nodes,
-            shards,
-            now,
+            groups: self.groups,
+            sessions: self.sessions,
+            nodes: self.nodes,
+            shards: self.shards,
+            now: self.now,
         }
     }
 }
@@ -121,19 +114,13 @@ impl<'a> ShardTrial<'a> {
     }
 
     pub(super) fn writer(&mut self) -> ShardWriter<'_> {
-        let Nodes {
-            roles,
-            agents,
-            steps,
-            ..
-        } = self.base.nodes;
         ShardWriter {
             shards: &mut self.shards,
             groups: &mut self.groups,
             sessions: &mut self.sessions,
-            roles,
-            agents,
-            steps,
+            roles: self.base.nodes.roles,
+            agents: self.base.nodes.agents,
+            steps: self.base.nodes.steps,
             now: self.base.now,
         }
     }
