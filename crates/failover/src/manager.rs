@@ -285,9 +285,7 @@ impl Manager {
     }
 
     fn check_invariants(&self, now: Time) {
-        let Self {
-            stored, session, ..
-        } = self;
+        let (stored, session) = (&self.stored, &self.session);
         assert!(
             self.stopped <= stored.fence,
             "only a known tenure is announced as stopped"
@@ -435,10 +433,8 @@ impl Manager {
             return;
         }
         if let Order::Lead { until, .. } | Order::Quiesce { until } = order {
-            let lead = self
-                .tenure
-                .lead_mut()
-                .expect("only a leader opens the fence");
+            let lead = self.tenure.lead_mut();
+            let lead = lead.expect("only a leader opens the fence");
             let is_safe = until <= lead.safe_until(&self.session);
             assert!(
                 is_safe,

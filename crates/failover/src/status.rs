@@ -128,9 +128,7 @@ impl Status {
     pub fn role_name(&self) -> &'static str {
         match &self.role {
             _ if self.serving.is_some() => "primary",
-            Some(Role::Following {
-                is_linked: true, ..
-            }) => "replica",
+            Some(role) if role.is_linked() => "replica",
             Some(Role::Following { .. }) => "syncing",
             Some(Role::Parked) => "parked",
             Some(_) => "unknown",

@@ -38,7 +38,7 @@ struct Fork {
 }
 
 /// One copy of the data. Its vote ends with it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Identity {
     data: DataId,
     run: String,
@@ -125,40 +125,25 @@ impl Stored {
             copy.databases.extend(&seen.databases);
         }
         copy.is_settled = matches!(seen.role, Role::Primary | Role::Quiesced)
-            && matches!(
-                seen.log,
-                Log::History {
-                    has_backlog: true,
-                    ..
-                }
-            );
+            && matches!(seen.log, Log::History { has_backlog, .. } if has_backlog);
         // A follower adopts its primary's history, which is not of this node's tenure.
         copy.fork
             .take_if(|_| matches!(seen.role, Role::Following { .. }));
-        if let (
-            Some(fork),
-            Log::History {
+        if let Some(fork) = copy.fork.clone()
+            && let Log::History {
                 id,
                 offset,
                 has_backlog,
                 ..
-            },
-        ) = (copy.fork.clone(), &seen.log)
+            } = &seen.log
             && copy.origin.as_ref() != Some(id)
         {
             if !has_backlog && self.lineages.iter().all(|it| it.history != *id) {
                 let (token, offset) = (fork.token, offset.unwrap_or(0) + 1);
                 self.alone = Some(DataPosition { token, offset });
             }
-            let (history, serial) = (
-                id.clone(),
-                self.lineages.last().map_or(0, |it| it.serial + 1),
-            );
-            self.learn(&[Lineage {
-                history,
-                fork,
-                serial,
-            }]);
+            let serial = self.lineages.last().map_or(0, |last| last.serial + 1);
+            self.add_lineage(id.clone(), fork, serial);
         }
         // Every first primary begins alone, and its file is probably older than the set.
         let first = self.lineages.first().map(|it| it.fork.token);
@@ -182,12 +167,7 @@ impl Stored {
             data,
             run: seen.run.clone(),
             origin,
-            fork: None,
-            is_settled: false,
-            followed: FencingToken::ZERO,
-            pin: None,
-            saved: None,
-            databases: BTreeSet::new(),
+            ..Identity::default()
         });
     }
 
@@ -207,12 +187,7 @@ impl Stored {
         };
         self.end_fork();
         let Log::History { id, offset, .. } = log else {
-            let (history, serial) = (token.to_string(), 0);
-            return self.learn(&[Lineage {
-                history,
-                fork,
-                serial,
-            }]);
+            return self.add_lineage(token.to_string(), fork, 0);
         };
         (fork.start, fork.parent) = (offset.unwrap_or(0), base.map(|_| id.clone()));
         self.copy.as_mut().expect("a log was observed").fork = Some(fork);
@@ -229,6 +204,14 @@ impl Stored {
             copy.fork = None;
             copy.pin.iter_mut().for_each(|it| it.is_open = false);
         }
+    }
+
+    fn add_lineage(&mut self, history: String, fork: Fork, serial: u64) {
+        self.learn(&[Lineage {
+            history,
+            fork,
+            serial,
+        }]);
     }
 
     pub(crate) fn learn(&mut self, lineages: &[Lineage]) {
@@ -257,30 +240,20 @@ impl Stored {
             };
             // Such a copy has confirmed nothing, so this only ranks the survivors of a cold start:
             // the last primary first, then its followers.
+            let at = |token, offset| DataPosition { token, offset };
             let rank = match *offset {
+                _ if *is_empty => DataPosition::default(),
                 // An offset in an unknown history is from a file older than all known tenures.
-                Some(offset @ 2..) => DataPosition {
-                    token: FencingToken::ZERO,
-                    offset,
-                },
+                Some(offset @ 2..) => at(FencingToken::ZERO, offset),
                 // So is an RDB file without one, unless the primary had no backlog.
-                _ if !is_append_only => self.alone.unwrap_or(DataPosition {
-                    token: FencingToken::ZERO,
-                    offset: 1,
-                }),
-                _ => self.alone.unwrap_or_default().max(DataPosition {
-                    token: self.joined,
-                    offset: u64::from(self.led >= self.joined),
-                }),
+                _ if !is_append_only => self.alone.unwrap_or(at(FencingToken::ZERO, 1)),
+                _ => {
+                    let joined = at(self.joined, u64::from(self.led >= self.joined));
+                    self.alone.unwrap_or_default().max(joined)
+                }
             };
             let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
-            is_origin.then(|| {
-                if *is_empty {
-                    DataPosition::default()
-                } else {
-                    rank
-                }
-            })
+            is_origin.then_some(rank)
         })
     }
 

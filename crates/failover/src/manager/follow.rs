@@ -172,11 +172,8 @@ impl Manager {
     /// The first answers that suffice decide a poll, so copies with more data should give them.
     fn answer_delay(&self, now: Time, own: DataPosition) -> Duration {
         let needs_all_replicas = self.session.set().is_none_or(|set| set.acks <= 1);
-        let ahead = || {
-            self.peers
-                .fresh(now)
-                .filter(|peer| peer.position > Some(own))
-        };
+        let is_ahead = |peer: &&Status| peer.position > Some(own);
+        let ahead = || self.peers.fresh(now).filter(is_ahead);
         if ahead().any(|peer| peer.is_rejoining) {
             REJOIN_TIMEOUT
         } else if !needs_all_replicas && ahead().next().is_some() {

@@ -104,10 +104,8 @@ impl Manager {
     pub(super) fn serving(&self, now: Time) -> Option<Serving> {
         let (lead, assignment) = (self.tenure.lead()?, self.session.assignment()?);
         // A connection that is being replaced changes nothing for clients.
-        let seen = self
-            .database
-            .last()
-            .filter(|_| !self.database.is_down(now))?;
+        let is_down = self.database.is_down(now);
+        let seen = self.database.last().filter(|_| !is_down)?;
         let is_primary = matches!(seen.role, Role::Primary | Role::Quiesced);
         (is_primary && now < lead.safe_until(&self.session)).then(|| Serving {
             token: lead.token(),

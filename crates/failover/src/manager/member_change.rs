@@ -51,11 +51,8 @@ pub(super) fn admitted(assignment: &Assignment, change: Option<&MemberChange>) -
         change.is_some_and(|change| change.phase == Phase::Suspended && change.is_for(assignment));
     let next = next_set(assignment).filter(|_| !is_suspended);
     let is_founding = set.members.len() <= set.acks as usize;
-    let nodes = next
-        .unwrap_or(set)
-        .members
-        .iter()
-        .map(|member| &member.node);
+    let members = &next.unwrap_or(set).members;
+    let nodes = members.iter().map(|member| &member.node);
     let nodes = nodes.filter(|node| is_founding || set.member_on(node).is_some());
     nodes.cloned().collect()
 }

@@ -60,29 +60,25 @@ impl Peers {
         now < answer.asked_at + self.ttl
     }
 
+    fn fresh_answers(&self, now: Time) -> impl Iterator<Item = &Answer> {
+        let answers = self.answers.values();
+        answers.filter(move |answer| self.is_fresh(now, answer))
+    }
+
     /// The answers to questions of the last TTL.
     pub(super) fn fresh(&self, now: Time) -> impl Iterator<Item = &Status> {
-        let fresh = self
-            .answers
-            .values()
-            .filter(move |answer| self.is_fresh(now, answer));
-        fresh.map(|answer| &answer.status)
+        self.fresh_answers(now).map(|answer| &answer.status)
     }
 
     pub(super) fn asked_since(&self, since: Time) -> impl Iterator<Item = &Status> {
-        let recent = self
-            .answers
-            .values()
-            .filter(move |answer| answer.asked_at >= since);
+        let answers = self.answers.values();
+        let recent = answers.filter(move |answer| answer.asked_at >= since);
         recent.map(|answer| &answer.status)
     }
 
     /// The peer that serves under the newest token.
     pub(super) fn newest_primary(&self, now: Time) -> Option<(&Answer, &Serving)> {
-        let fresh = self
-            .answers
-            .values()
-            .filter(|answer| self.is_fresh(now, answer));
+        let fresh = self.fresh_answers(now);
         let primaries = fresh.filter_map(|answer| Some((answer, answer.status.serving.as_ref()?)));
         primaries.max_by_key(|(_, serving)| serving.token)
     }

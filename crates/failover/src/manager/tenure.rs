@@ -220,9 +220,7 @@ impl Lead {
 
     /// Returns whether to confirm the assignment's change of members.
     pub(super) fn step_member_change(&mut self, facts: &Facts) -> bool {
-        let Facts {
-            now, assignment, ..
-        } = *facts;
+        let (now, assignment) = (facts.now, facts.assignment);
         let known = self.change.take().filter(|known| known.is_for(assignment));
         let Some(next) = next_set(assignment) else {
             return false;

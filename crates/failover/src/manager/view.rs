@@ -70,10 +70,8 @@ impl Manager {
 
     fn primary(&self, now: Time) -> Option<(String, Time)> {
         if let Some((peer, _)) = self.leader(now) {
-            return Some((
-                peer.status.address.clone()?,
-                peer.asked_at + self.settings.ttl,
-            ));
+            let address = peer.status.address.clone()?;
+            return Some((address, peer.asked_at + self.settings.ttl));
         }
         if let (Some(lead), Some(_)) = (self.tenure.lead(), self.serving(now)) {
             let address = self.database.last()?.address.clone();

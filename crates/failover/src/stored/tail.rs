@@ -21,11 +21,9 @@ impl Stored {
     /// The last position of each tenure in the history that ends at `end`, the oldest first.
     pub(crate) fn history(&self, end: DataPosition) -> Vec<DataPosition> {
         let base = |later: &DataPosition| {
-            let lineage = self
-                .lineages
-                .iter()
-                .find(|it| it.fork.token == later.token)?;
-            lineage.fork.base.filter(|it| it.token < later.token)
+            let mut forks = self.lineages.iter().map(|lineage| &lineage.fork);
+            let fork = forks.find(|fork| fork.token == later.token)?;
+            fork.base.filter(|base| base.token < later.token)
         };
         let mut history: Vec<_> = std::iter::successors(Some(end), base).collect();
         history.reverse();
@@ -49,12 +47,11 @@ impl Stored {
             (None, Log::History { is_empty: true, .. }) => false,
             // What a failed resync has left. Intact data can lack an offset too: that from a
             // file, or after a link broke during a pause that no agent has seen.
-            (
-                None,
-                Log::History {
-                    id, offset: None, ..
-                },
-            ) if copy.origin.as_ref() != Some(id) && copy.followed > last => false,
+            (None, Log::History { id, offset, .. })
+                if offset.is_none() && copy.origin.as_ref() != Some(id) && copy.followed > last =>
+            {
+                false
+            }
             // Nothing can be compared, as after a restart from an append-only file. So save the
             // copy, unless it has never joined the set, or is known to be contained.
             (None, _) => {
@@ -65,10 +62,8 @@ impl Stored {
             token: last,
             offset: 0,
         });
-        let successor = theirs
-            .iter()
-            .find(|it| it.token > fork.unwrap_or(end).token)?
-            .token;
+        let mut tokens = theirs.iter().map(|tenure| tenure.token);
+        let successor = tokens.find(|token| *token > fork.unwrap_or(end).token)?;
         let range = TailRange {
             fork: fork.unwrap_or_default(),
             end,
@@ -77,16 +72,13 @@ impl Stored {
         let is_saved = copy
             .saved
             .is_some_and(|it| it.end == end && it.fork <= range.fork);
+        let database = copy.databases.first().copied();
         (has_diverged && !is_saved).then_some(Tail {
             shard: self.shard?,
             range,
             tenures,
             has_gap,
-            only_database: copy
-                .databases
-                .first()
-                .copied()
-                .filter(|_| copy.databases.len() == 1),
+            only_database: database.filter(|_| copy.databases.len() == 1),
         })
     }
 
@@ -109,10 +101,8 @@ impl Stored {
         else {
             return false;
         };
-        let was_copied = self
-            .lineages
-            .iter()
-            .any(|it| it.fork.parent.as_ref() == Some(id));
+        let mut forks = self.lineages.iter().map(|lineage| &lineage.fork);
+        let was_copied = forks.any(|fork| fork.parent.as_ref() == Some(id));
         // A restart drops the backlog too, but no write follows that.
         let is_same_run = self.copy.as_ref().is_some_and(|it| it.fork.is_some());
         !has_backlog && is_same_run || self.alone > Some(fork) && !was_copied
@@ -138,14 +128,14 @@ impl Stored {
     /// Gives an observation the log that its data had before the tail was read.
     pub(crate) fn resolve_alias(&mut self, seen: &mut Observation) {
         let copy = self.copy.as_mut().filter(|it| it.run == seen.run);
-        let (
-            Some(pin),
-            Log::History {
-                id,
-                offset: Some(_),
-                ..
-            },
-        ) = (copy.and_then(|it| it.pin.as_mut()), &seen.log)
+        let Some(pin) = copy.and_then(|copy| copy.pin.as_mut()) else {
+            return;
+        };
+        let Log::History {
+            id,
+            offset: Some(_),
+            ..
+        } = &seen.log
         else {
             return;
         };
