@@ -21,7 +21,7 @@ use crate::access::approvals::ApprovalStore;
 use crate::command::validate;
 use crate::kv::{AuthChange, AuthError, AuthStore, KvCaller, KvError, ROOT, Secret};
 use crate::level::{Now, Rule};
-use crate::reply::{Outcome, Rejection, Reply};
+use crate::reply::{Outcome, Rejection, Reply, refuse, verbatim};
 
 /// The name of callers that show neither a certificate nor a token. It gets no roles.
 pub const ANONYMOUS: &str = "anonymous";
@@ -127,13 +127,9 @@ pub(crate) struct AccessWriter<'a> {
     pub(crate) now: Now,
 }
 
-impl AccessWriter<'_> {
-    fn roles(&self) -> Roles<'_> {
-        Roles {
-            access: self.access,
-            auth: self.auth,
-            now: self.now,
-        }
+impl<'a> Roles<'a> {
+    pub(crate) fn new(access: &'a AccessStore, auth: &'a AuthStore, now: Now) -> Self {
+        Self { access, auth, now }
     }
 }
 
@@ -155,9 +151,7 @@ impl AccessStore {
         }
         self.approvals.check()
     }
-}
 
-impl AccessStore {
     /// Whether access control is on.
     #[must_use]
     pub fn is_guarded(&self) -> bool {
@@ -225,11 +219,7 @@ impl<'a> Roles<'a> {
             && self.auth.user(name).is_none()
         {
             let found = Message::Quoted { value: name.into() };
-            return Err(Rejection::out_of_bounds(
-                Quantity::User,
-                found,
-                Message::NoReservedUser,
-            ));
+            return refuse(Quantity::User, found, Message::NoReservedUser);
         }
         Ok(())
     }
@@ -242,6 +232,10 @@ impl<'a> Roles<'a> {
 }
 
 impl AccessWriter<'_> {
+    fn roles(&self) -> Roles<'_> {
+        Roles::new(self.access, self.auth, self.now)
+    }
+
     /// False if the user has the role already.
     pub(crate) fn grant_access(
         &mut self,
@@ -250,13 +244,8 @@ impl AccessWriter<'_> {
     ) -> Result<bool, Rejection> {
         check_grant(grant)?;
         if user.as_str() == ANONYMOUS {
-            return Err(Rejection::out_of_bounds(
-                Quantity::User,
-                Message::Verbatim {
-                    value: ANONYMOUS.into(),
-                },
-                Message::NoAnonymousUser,
-            ));
+            let found = verbatim(ANONYMOUS);
+            return refuse(Quantity::User, found, Message::NoAnonymousUser);
         }
         let name = user.as_str();
         self.roles().check_new_user(name)?;
@@ -376,13 +365,9 @@ pub(crate) fn denied(caller: &Principal, action: Action, on: Option<&str>) -> Re
 fn check_grant(grant: &AccessGrant) -> Result<(), Rejection> {
     let bytes = grant.prefix.len();
     if grant.role == AccessRole::Admin && bytes > 0 {
-        return Err(Rejection::out_of_bounds(
-            Quantity::AdminPrefix,
-            Message::Quoted {
-                value: grant.prefix.clone(),
-            },
-            Message::NoAdminPrefix,
-        ));
+        let value = grant.prefix.clone();
+        let found = Message::Quoted { value };
+        return refuse(Quantity::AdminPrefix, found, Message::NoAdminPrefix);
     }
     validate::at_most(Quantity::GrantPrefixSize, bytes, NAME_BYTES_MAX)
 }

@@ -14,18 +14,20 @@ mod sessions;
 use std::sync::Arc;
 
 use quorate_text::{Message, Quantity};
-use quorate_types::{Action, FeatureLevel, LogIndex, NodeHealth, OperationPacing, Revision, Term};
+use quorate_types::{
+    Action, Cause, FeatureLevel, LogIndex, NodeHealth, OperationPacing, Revision, Term,
+};
 
 use crate::access::Roles;
 use crate::command::subjects::Steered;
 use crate::command::{Command, Envelope, validate};
 use crate::context::Context;
 use crate::event::Event;
+use crate::kv::compact::SWEPT_MAX;
 use crate::level::{FEATURE_LEVEL_MAX, Rule};
 use crate::operations::agents::Offer;
 use crate::operations::command::OperationCommand;
 use crate::reply::{Outcome, Rejection, Reply, adapt_outcome, done, moving};
-use crate::sessions::dedup::Recall;
 use crate::state::State;
 
 /// Level 2 only: how often one entry alternates between elections and planning, which wait for each
@@ -55,8 +57,8 @@ impl State {
         self.complete(&mut cx);
         self.audit_writer().record_deadlines(&mut cx, envelope);
         let (outcome, is_retry) = match self.sessions.recall(self.now(), &envelope.request) {
-            Recall::Answer(outcome) => (outcome, true),
-            _ => (self.apply_command(&mut cx, term, envelope), false),
+            Some(outcome) => (outcome, true),
+            None => (self.apply_command(&mut cx, term, envelope), false),
         };
         let decided = (!is_retry).then_some(&outcome);
         self.audit_writer()
@@ -65,13 +67,10 @@ impl State {
     }
 
     fn apply_command(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
-        let mut outcome = match self.policy().authorize(envelope) {
-            Ok(()) => {
-                self.audit_reader().note_order(cx, envelope);
-                self.execute_or_ask(cx, term, envelope)
-            }
-            Err(denied) => Err(denied),
-        };
+        let mut outcome = self.policy().authorize(envelope).and_then(|()| {
+            self.audit_reader().note_order(cx, envelope);
+            self.execute_or_ask(cx, term, envelope)
+        });
         if matches!(outcome, Ok(_) | Err(Rejection::NeedsApproval { .. })) {
             self.complete(cx);
         }
@@ -144,11 +143,8 @@ impl State {
     /// Executes a command that is authorised and needs no further approvals.
     fn execute(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
         if let Some(command) = envelope.command.subcommand() {
-            validate::at_most(
-                Quantity::FeatureLevel,
-                command.feature_level().0,
-                self.feature_level.0,
-            )?;
+            let needed = command.feature_level();
+            validate::at_most(Quantity::FeatureLevel, needed.0, self.feature_level.0)?;
         }
         let outcome = self.dispatch(cx, term, envelope);
         self.shard_writer().follow_groups(cx);
@@ -162,23 +158,31 @@ impl State {
     fn dispatch(&mut self, cx: &mut Context<'_>, term: Term, envelope: &Envelope) -> Outcome {
         let (caller, now) = (&envelope.principal, self.now());
         match &envelope.command {
+            // The leader that decided this may have been deposed, and its successor may have
+            // answered keep-alives since (protocol, section 2).
+            Command::VacateTenures { term: stamp, .. }
+            | Command::ExpireSessions { term: stamp, .. }
+            | Command::MarkSilent { term: stamp, .. }
+            | Command::UnmarkSilent { term: stamp, .. }
+                if *stamp != term =>
+            {
+                Err(Rejection::StaleTerm)
+            }
             Command::OpenSession { ttl_ms, node } => {
                 self.open_session(cx, caller, *ttl_ms, node.as_ref())
             }
             Command::CloseSession { session } => self.close_session(cx, *session),
             Command::RevokeSession { session } => self.group_writer().revoke_session(cx, *session),
-            Command::ExpireSessions {
-                term: stamp,
-                sessions,
-            } => self.expire_sessions(cx, term, *stamp, sessions),
-            Command::VacateTenures {
-                term: stamp,
-                tenures,
-            } => self
-                .group_writer()
-                .vacate_tenures(cx, term, *stamp, tenures),
+            Command::ExpireSessions { sessions, .. } => {
+                self.end_sessions(cx, sessions, Cause::Expired);
+                done()
+            }
+            Command::VacateTenures { tenures, .. } => {
+                self.group_writer().vacate_tenures(cx, tenures)
+            }
             Command::Advance => {
-                self.sweep_kv();
+                // Frees a part of the compacted history, and leaves the rest for the next `Advance`.
+                self.kv.sweep(SWEPT_MAX);
                 done()
             }
             Command::CreateGroups { groups } => self.group_writer().create_groups(cx, groups),
@@ -219,20 +223,11 @@ impl State {
             Command::WithdrawReport { session, tenure } => {
                 self.group_writer().withdraw_report(cx, *session, tenure)
             }
-            Command::Kv { caller: user, op } => {
-                self.execute_kv(&envelope.request, user.as_ref(), op)
-            }
-            Command::CompactKv {
-                caller: user,
-                revision,
-            } => self.compact_kv(user.as_ref(), *revision),
-            Command::GrantLease {
-                caller: user,
-                id,
-                ttl_ms,
-            } => {
-                self.auth.check_known(user.as_ref())?;
-                self.grant_lease(cx, caller, *id, *ttl_ms)
+            Command::Kv { caller, op } => self.execute_kv(&envelope.request, caller.as_ref(), op),
+            Command::CompactKv { caller, revision } => self.compact_kv(caller.as_ref(), *revision),
+            Command::GrantLease { caller, id, ttl_ms } => {
+                self.auth.check_known(caller.as_ref())?;
+                self.grant_lease(cx, &envelope.principal, *id, *ttl_ms)
             }
             Command::RevokeLease { caller: user, id } => {
                 self.revoke_lease(cx, caller, user.as_ref(), *id)
@@ -245,13 +240,8 @@ impl State {
             Command::Auth { caller, change } => self.enforcing_roles(cx, |state, _| {
                 state.access_writer().change_auth(caller.as_ref(), change)
             }),
-            Command::MarkSilent { term: stamp, marks } => {
-                self.sessions.mark_silent(term, *stamp, marks)
-            }
-            Command::UnmarkSilent {
-                term: stamp,
-                sessions,
-            } => self.sessions.unmark_silent(term, *stamp, sessions),
+            Command::MarkSilent { marks, .. } => self.sessions.mark_silent(marks),
+            Command::UnmarkSilent { sessions, .. } => self.sessions.unmark_silent(sessions),
             Command::RaiseFeatureLevel { level } => {
                 self.enforcing_roles(cx, |state, cx| state.raise_feature_level(cx, *level))
             }
@@ -271,12 +261,11 @@ impl State {
             Command::Elected { leader, votes } => {
                 Arc::make_mut(&mut self.members).record_election(term, *leader, votes)
             }
-            Command::StartOperation { plan } => self.operation_writer().start_operation(
-                cx,
-                envelope,
-                plan,
-                &OperationPacing::default(),
-            ),
+            Command::StartOperation { plan } => {
+                let pacing = OperationPacing::default();
+                self.operation_writer()
+                    .start_operation(cx, envelope, plan, &pacing)
+            }
             Command::SteerOperation { operation, order } => self
                 .operation_writer()
                 .steer_operation(cx, envelope, *operation, *order),
@@ -303,13 +292,11 @@ impl State {
                 step,
                 attempt,
                 result,
-            } => self.operation_writer().report_step(
-                cx,
-                envelope,
-                *session,
-                (*operation, *step, *attempt),
-                result,
-            ),
+            } => {
+                let order = (*operation, *step, *attempt);
+                self.operation_writer()
+                    .report_step(cx, envelope, *session, order, result)
+            }
             Command::CreateShards { set, count, spec } => {
                 self.shard_writer().create_shards(cx, set, *count, spec)
             }
@@ -349,18 +336,12 @@ impl State {
                 command.apply(&mut self.operation_writer(), cx, envelope)
             }
             Command::Names(command) => self.change_names(cx, caller, command),
-            Command::Overload(command) => command.apply(
-                Arc::make_mut(&mut self.overload),
-                &mut self.kv,
-                cx,
-                (now.time, caller),
-            ),
+            Command::Overload(command) => {
+                let overload = Arc::make_mut(&mut self.overload);
+                command.apply(overload, &mut self.kv, cx, (now.time, caller))
+            }
             Command::Divergences(command) => {
-                let roles = Roles {
-                    access: &self.access,
-                    auth: &self.auth,
-                    now,
-                };
+                let roles = Roles::new(&self.access, &self.auth, now);
                 command.apply(&mut self.divergences, roles, cx, envelope)
             }
             Command::Audit(command) => command.apply(&mut self.record),

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::validate;
 use crate::level::{Now, Rule};
-use crate::reply::Rejection;
+use crate::reply::{Rejection, refuse};
 
 /// Most prefixes of keys whose changes are recorded.
 const PREFIXES_MAX: usize = 64;
@@ -80,9 +80,7 @@ impl RecordStore {
             false => Err("the record's tree contradicts its size".into()),
         }
     }
-}
 
-impl RecordStore {
     /// Whether changes are recorded.
     #[must_use]
     pub fn is_recorded(&self) -> bool {
@@ -131,9 +129,7 @@ impl RecordStore {
     }
 
     pub(crate) fn turn_record(&mut self, is_on: bool) -> bool {
-        let before = self.is_on;
-        self.is_on = is_on;
-        before != is_on
+        std::mem::replace(&mut self.is_on, is_on) != is_on
     }
 
     pub(crate) fn keep_record(
@@ -141,12 +137,9 @@ impl RecordStore {
         now: Now,
         kept_ms: Option<u64>,
     ) -> Result<bool, Rejection> {
-        if let Some(found) = kept_ms.filter(|kept| *kept < RECORD_KEPT_MS_MIN) {
-            return Err(Rejection::out_of_bounds(
-                Quantity::Retention,
-                Message::Milliseconds { value: found },
-                Message::RetentionLimit,
-            ));
+        if let Some(value) = kept_ms.filter(|kept| *kept < RECORD_KEPT_MS_MIN) {
+            let found = Message::Milliseconds { value };
+            return refuse(Quantity::Retention, found, Message::RetentionLimit);
         }
         let before = self.kept_ms;
         if before != kept_ms {

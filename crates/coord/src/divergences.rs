@@ -42,11 +42,8 @@ impl DivergenceStore {
         for text in tail.problem.iter().chain([&tail.path]) {
             validate::at_most(Quantity::TailTextSize, text.len(), TAIL_TEXT_BYTES_MAX)?;
         }
-        if let Some(known) = self
-            .by_id
-            .values_mut()
-            .find(|divergence| divergence.tail.is_same_tail(tail))
-        {
+        let mut all = self.by_id.values_mut();
+        if let Some(known) = all.find(|known| known.tail.is_same_tail(tail)) {
             let known = Arc::make_mut(known);
             // A node that has not heard of `Abandon` does not open it again.
             if known.tail.state.is_open() || !tail.state.is_open() {
@@ -60,23 +57,13 @@ impl DivergenceStore {
             }
             return Ok(());
         }
-        let id = self
-            .by_id
-            .keys()
-            .next_back()
-            .map_or(1, |last| last.saturating_add(1));
+        let last = self.by_id.keys().next_back();
+        let id = last.map_or(1, |last| last.saturating_add(1));
         if self.by_id.len() >= DIVERGENCES_MAX {
-            let closed = self
-                .by_id
-                .iter()
-                .find(|(_, divergence)| !divergence.tail.state.is_open());
-            match closed.map(|(id, _)| *id) {
-                Some(closed) => drop(self.by_id.remove(&closed)),
-                None => validate::at_most(
-                    Quantity::OpenDivergences,
-                    self.by_id.len() + 1,
-                    DIVERGENCES_MAX,
-                )?,
+            let (mut all, count) = (self.by_id.iter(), self.by_id.len() + 1);
+            match all.find(|(_, divergence)| !divergence.tail.state.is_open()) {
+                Some((&closed, _)) => drop(self.by_id.remove(&closed)),
+                None => validate::at_most(Quantity::OpenDivergences, count, DIVERGENCES_MAX)?,
             }
         }
         self.by_id
@@ -91,10 +78,8 @@ impl DivergenceStore {
         order: DivergenceOrder,
         revision: Revision,
     ) -> Result<(), Message> {
-        let found = self
-            .by_id
-            .get_mut(&id)
-            .filter(|divergence| divergence.tail.shard.name == *shard);
+        let found = self.by_id.get_mut(&id);
+        let found = found.filter(|divergence| divergence.tail.shard.name == *shard);
         let found = Arc::make_mut(found.ok_or(Message::NoSuchDivergence)?);
         let state = found.tail.state;
         let needs_writes = matches!(order, DivergenceOrder::DryRun | DivergenceOrder::Merge);
@@ -151,28 +136,16 @@ impl Subcommand for DivergenceCommand {
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
         Some(match self.clone() {
             Self::Report(tail) => {
-                let TailReport {
+                let (shard, node) = (tail.shard.name, tail.node);
+                let subjects = vec![Subject::Group(shard.clone()), Subject::Node(node.clone())];
+                let what = Message::ReportTail {
                     shard,
                     node,
-                    range,
-                    state,
-                    counts,
-                    ..
-                } = *tail;
-                let subjects = vec![
-                    Subject::Group(shard.name.clone()),
-                    Subject::Node(node.clone()),
-                ];
-                (
-                    Message::ReportTail {
-                        shard: shard.name,
-                        node,
-                        range: Box::new(range),
-                        state,
-                        counts: Box::new(counts),
-                    },
-                    subjects,
-                )
+                    range: Box::new(tail.range),
+                    state: tail.state,
+                    counts: Box::new(tail.counts),
+                };
+                (what, subjects)
             }
             Self::Steer { id, shard, order } => {
                 let subjects = vec![Subject::Group(shard.clone())];
@@ -184,14 +157,9 @@ impl Subcommand for DivergenceCommand {
     fn size_bytes(&self) -> usize {
         match self {
             Self::Report(tail) => {
-                let problem = tail.problem.as_deref().unwrap_or_default();
-                let texts = [
-                    tail.shard.name.as_str(),
-                    tail.node.as_str(),
-                    &tail.path,
-                    problem,
-                ];
-                size_of::<TailReport>() + texts.map(str::len).iter().sum::<usize>()
+                let names = tail.shard.name.as_str().len() + tail.node.as_str().len();
+                let problem = tail.problem.as_ref().map_or(0, String::len);
+                size_of::<TailReport>() + names + tail.path.len() + problem
             }
             Self::Steer { shard, .. } => 16 + shard.as_str().len(),
         }

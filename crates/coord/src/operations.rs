@@ -299,9 +299,7 @@ impl OperationStore {
         }
         store
     }
-}
 
-impl OperationStore {
     /// All operations that are remembered.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (OperationNumber, &Operation)> {
         let operations = self.by_number.iter();

@@ -47,14 +47,11 @@ impl State {
             self.operation_reader().plan_operation_actions(input),
             self.shard_reader().plan_shard_actions(),
         );
-        let steps = operations
-            .actions
-            .chunks(ACTIONS_PER_ENTRY)
-            .map(|chunk| Command::Operations(OperationCommand::Planned(chunk.to_vec())));
-        let moves = shards
-            .actions
-            .chunks(ACTIONS_PER_ENTRY)
-            .map(|chunk| Command::Shards(ShardCommand::Planned(chunk.to_vec())));
+        let steps = operations.actions.chunks(ACTIONS_PER_ENTRY);
+        let steps =
+            steps.map(|chunk| Command::Operations(OperationCommand::Planned(chunk.to_vec())));
+        let moves = shards.actions.chunks(ACTIONS_PER_ENTRY);
+        let moves = moves.map(|chunk| Command::Shards(ShardCommand::Planned(chunk.to_vec())));
         Plan {
             commands: steps.chain(moves).collect(),
             actions: operations.actions.len() + shards.actions.len(),

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use quorate_types::{Action, ChangeNumber, GroupName, Principal, ShardOrder, WallTime};
 
 use crate::access::approvals::WaitingChange;
-use crate::access::{EVERYWHERE, denied};
+use crate::access::{EVERYWHERE, Roles, denied};
 use crate::command::permissions::Needs;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::groups::GroupStore;
@@ -22,6 +22,7 @@ use crate::shards::command::ShardCommand;
 /// Judges commands by what they would do to one version of the state.
 #[derive(Clone, Copy)]
 pub struct Policy<'a> {
+    pub(crate) roles: Roles<'a>,
     pub(crate) nodes: Nodes<'a>,
     pub(crate) groups: &'a GroupStore,
     pub(crate) shards: &'a ShardStore,
@@ -35,8 +36,7 @@ impl Policy<'_> {
     /// `Denied`: it may not view all shards that the order may change.
     pub fn allow_preview(&self, caller: &Principal, order: &ShardOrder) -> Result<(), Rejection> {
         let on = self.order_scope(order);
-        self.nodes
-            .roles
+        self.roles
             .allow(caller, Action::View, Some(&on))
             .map_err(|_| denied_order(caller, Action::View, order, &on))
     }
@@ -52,33 +52,31 @@ impl Policy<'_> {
         {
             // Administrators of the key space are administrators of everything, so nobody else may
             // appoint one.
-            return if self.nodes.roles.auth.is_enabled() && !self.nodes.roles.is_admin(caller) {
+            return if self.roles.auth.is_enabled() && !self.roles.is_admin(caller) {
                 Err(denied(caller, Action::ChangeAccess, EVERYWHERE))
             } else {
                 Ok(())
             };
         }
-        if !self.nodes.roles.access.is_guarded() {
+        if !self.roles.access.is_guarded() {
             return Ok(());
         }
         match envelope.command.needs() {
             Needs::Right(action, on) => match self.shard_scope(&envelope.command) {
                 // `Operate` alone would ask for the whole cluster.
-                Some(on) => self
-                    .nodes
-                    .roles
-                    .allow(caller, Action::UpdateGroup, Some(&on))
-                    .map_err(|_| match &envelope.command {
+                Some(on) => {
+                    let allowed = self.roles.allow(caller, Action::UpdateGroup, Some(&on));
+                    allowed.map_err(|_| match &envelope.command {
                         Command::SteerShards { order } => denied_order(caller, action, order, &on),
                         _ => denied(caller, action, Some(&on)),
-                    }),
-                None => self.nodes.roles.allow(caller, action, Some(on)),
+                    })
+                }
+                None => self.roles.allow(caller, action, Some(on)),
             },
             Needs::Session(session) => self.nodes.allow_session(caller, session),
-            Needs::Contend => self.nodes.roles.allow(caller, Action::Contend, None),
+            Needs::Contend => self.roles.allow(caller, Action::Contend, None),
             Needs::Create(groups) => groups.iter().try_for_each(|(name, _)| {
-                self.nodes
-                    .roles
+                self.roles
                     .allow(caller, Action::CreateGroup, Some(name.as_str()))
             }),
             Needs::Nothing => Ok(()),
@@ -134,7 +132,7 @@ impl Policy<'_> {
     pub fn has_lapsed(&self, number: ChangeNumber, waiting: &WaitingChange, now: WallTime) -> bool {
         let waited_ms = now.0.saturating_sub(waiting.asked_at.0);
         let is_overdue = waiting.asked_at.0 > 0 && waited_ms > waiting.rule.within_ms;
-        let basis = self.nodes.roles.access.basis(number);
+        let basis = self.roles.access.basis(number);
         basis.is_some_and(|asked| is_overdue || *asked != self.basis_of(&waiting.change))
     }
 
@@ -153,14 +151,14 @@ impl Policy<'_> {
         waiting: &WaitingChange,
     ) -> Result<(), Rejection> {
         let on = Some(waiting.on.as_str());
-        if self.nodes.roles.has_role(user, waiting.rule.from, on) {
+        if self.roles.has_role(user, waiting.rule.from, on) {
             return Ok(());
         }
         // The name may be another team's.
         let may_name = |prefix: &&str| {
             prefix.is_empty()
                 || !self.now.has(Rule::TeamScopes)
-                || self.nodes.roles.allow(user, Action::View, on).is_ok()
+                || self.roles.allow(user, Action::View, on).is_ok()
         };
         Err(Rejection::Denied {
             caller: user.clone(),

@@ -394,6 +394,17 @@ pub(crate) fn adapt_outcome(outcome: &mut Outcome, level: FeatureLevel) {
     }
 }
 
+/// Refuses a value that is out of its bounds.
+pub(crate) fn refuse<T>(of: Quantity, found: Message, allowed: Message) -> Result<T, Rejection> {
+    Err(Rejection::out_of_bounds(of, found, allowed))
+}
+
+/// A message that shows a value as it is.
+pub(crate) fn verbatim(value: impl Into<String>) -> Message {
+    let value = value.into();
+    Message::Verbatim { value }
+}
+
 /// The start of a label, for a message that is repeated for thousands of groups or steps.
 pub(crate) fn excerpt(label: &str) -> String {
     match label.len() <= EXCERPT_BYTES {

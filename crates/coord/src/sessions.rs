@@ -114,9 +114,7 @@ impl SessionStore {
     pub(crate) fn all(&self) -> &OrdMap<SessionId, Arc<Session>> {
         &self.by_id
     }
-}
 
-impl SessionStore {
     /// A session.
     #[must_use]
     pub fn get(&self, id: SessionId) -> Option<&Session> {
@@ -161,9 +159,7 @@ impl SessionStore {
         match key {
             RequestKey::Internal | RequestKey::Unkeyed => None,
             RequestKey::Session { session, seq } => {
-                let found = self
-                    .get(session.id)
-                    .filter(|s| s.key == *session && s.request_seq == *seq)?;
+                let found = self.live(*session).filter(|s| s.request_seq == *seq)?;
                 found.request_outcome.as_deref()
             }
             RequestKey::Caller(id) => self.dedup.outcome(*id),

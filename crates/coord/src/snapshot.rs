@@ -201,58 +201,43 @@ impl TryFrom<Image> for State {
     type Error = ImageError;
 
     fn try_from(image: Image) -> Result<Self, ImageError> {
-        let Image {
-            first: image,
-            access,
-            members,
-            record,
-            operations,
-            shards,
-            polls,
-            overload,
-            divergences,
-        } = image;
+        let first = image.first;
         let mut state = Self {
-            applied_index: image.applied_index,
-            applied_term: image.applied_term,
-            revision: image.revision,
-            cluster_time: image.cluster_time,
-            feature_level: image.feature_level,
+            applied_index: first.applied_index,
+            applied_term: first.applied_term,
+            revision: first.revision,
+            cluster_time: first.cluster_time,
+            feature_level: first.feature_level,
             sessions: SessionStore::from_parts((
-                image.session_last,
-                image.sessions,
-                image.nodes,
-                image.dedup,
+                first.session_last,
+                first.sessions,
+                first.nodes,
+                first.dedup,
             )),
             groups: GroupStore::from_parts((
-                image.group_last,
-                image.groups,
-                image.balance,
-                image.sweep,
-                image.granting_from,
+                first.group_last,
+                first.groups,
+                first.balance,
+                first.sweep,
+                first.granting_from,
             )),
-            alarms: image.alarms,
-            auth: image.auth,
-            kv: image.kv,
-            access,
-            members,
-            record,
-            operations,
-            shards,
-            overload,
-            divergences,
+            alarms: first.alarms,
+            auth: first.auth,
+            kv: first.kv,
+            access: image.access,
+            members: image.members,
+            record: image.record,
+            operations: image.operations,
+            shards: image.shards,
+            overload: image.overload,
+            divergences: image.divergences,
         };
-        state.groups.load_level3_part(polls);
+        state.groups.load_level3_part(image.polls);
         state.check_primary().map_err(ImageError)?;
         state.group_writer().rebuild();
         Arc::make_mut(&mut state.shards).rebuild_index();
         Arc::make_mut(&mut state.operations).rebuild_index();
-        let matches = state
-            .groups
-            .check_names()
-            .and_then(|()| state.groups.check_group_keys(&state.kv));
-        matches.map_err(ImageError)?;
-        state.sessions.check_requests().map_err(ImageError)?;
+        state.check_derived().map_err(ImageError)?;
         Ok(state)
     }
 }
@@ -267,12 +252,7 @@ impl State {
     /// # Panics
     /// When they do not, which is a bug.
     pub fn check_invariants(&self) {
-        let checked = self
-            .check_primary()
-            .and_then(|()| self.groups.check_names())
-            .and_then(|()| self.groups.check_group_keys(&self.kv))
-            .and_then(|()| self.sessions.check_requests());
-        if let Err(broken) = checked {
+        if let Err(broken) = self.check_primary().and_then(|()| self.check_derived()) {
             panic!("invariant broken at {:?}: {broken}", self.applied_index);
         }
         let mut twin = self.clone();
@@ -284,6 +264,13 @@ impl State {
         );
         self.shards.assert_index();
         self.kv.check_invariants();
+    }
+
+    /// The checks that need the indexes.
+    fn check_derived(&self) -> Result<(), String> {
+        self.groups.check_names()?;
+        self.groups.check_group_keys(&self.kv)?;
+        self.sessions.check_requests()
     }
 
     fn check_primary(&self) -> Result<(), String> {
@@ -307,10 +294,8 @@ impl State {
         ensure(has_level || self.access.is_unused(), || {
             "access control is used below its feature level".into()
         })?;
-        if let Some(lease) = self.kv.leases().find(|lease| {
-            let session = self.sessions.get(SessionId(*lease));
-            session.is_none()
-        }) {
+        let mut leases = self.kv.leases();
+        if let Some(lease) = leases.find(|lease| !has_session(SessionId(*lease))) {
             return Err(format!("keys of session {lease} outlived it"));
         }
         Ok(())

@@ -104,7 +104,8 @@ impl State {
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         let timer = self.groups.first_deadline();
         let balance = self.group_reader().balance_deadline();
-        let sweep = self.has_kv_to_sweep().then_some(self.cluster_time);
+        // Each `Advance` frees a part of the compacted history.
+        let sweep = (self.kv.swept() < self.kv.compacted()).then_some(self.cluster_time);
         let shards = self.shards.shards_deadline();
         let others = balance.into_iter().chain(sweep).chain(shards);
         timer.into_iter().chain(others).min()

@@ -15,7 +15,7 @@ use crate::command::subjects::Steered;
 use crate::command::{Command, validate};
 use crate::context::Context;
 use crate::level::{Now, Rule};
-use crate::reply::Rejection;
+use crate::reply::{Rejection, refuse, verbatim};
 
 /// Most approvals that an action can need.
 pub const APPROVALS_MAX: u32 = 16;
@@ -78,9 +78,7 @@ impl AskedChange {
     pub fn describe(&self) -> Message {
         match self {
             Self::Command(command) => command.describe(),
-            Self::Members { what, .. } => Message::Verbatim {
-                value: what.clone(),
-            },
+            Self::Members { what, .. } => verbatim(what),
         }
     }
 }
@@ -199,14 +197,17 @@ impl ApprovalStore {
             own += if waiting.by == new.by { weight } else { 0 };
             all += weight;
         }
-        let own = is_weighed.then_some((own, CHANGES_OF_USER_MAX));
-        let mut limits = own.into_iter().chain([(all, CHANGES_MAX)]);
-        limits
-            .find(|(count, max)| count > max)
-            .map_or(Ok(()), |(count, max)| {
+        let limit = |count, max: usize| match count > max {
+            true => {
                 let limit = Message::WaitingChangesLimit { max: max as u64 };
                 Err(validate::beyond(Quantity::WaitingChanges, count, limit))
-            })
+            }
+            false => Ok(()),
+        };
+        if is_weighed {
+            limit(own, CHANGES_OF_USER_MAX)?;
+        }
+        limit(all, CHANGES_MAX)
     }
 
     pub(crate) fn replace(&mut self, number: ChangeNumber, waiting: WaitingChange) {
@@ -231,35 +232,21 @@ impl ApprovalStore {
         rule: Option<ApprovalRule>,
     ) -> Result<bool, Rejection> {
         if !Action::approvable().any(|known| known == action) {
-            return Err(Rejection::out_of_bounds(
-                Quantity::ApprovedAction,
-                Message::Verbatim {
-                    value: action.to_string(),
-                },
-                Message::ApprovableActions,
-            ));
+            let found = verbatim(action.to_string());
+            return refuse(Quantity::ApprovedAction, found, Message::ApprovableActions);
         }
         let Some(rule) = rule else {
             return Ok(self.rules.remove(&action).is_some());
         };
         validate::within(Quantity::Approvals, rule.approvals, 1, APPROVALS_MAX)?;
-        if !APPROVED_WITHIN_MS.contains(&rule.within_ms) {
-            return Err(Rejection::out_of_bounds(
-                Quantity::ApprovalTime,
-                Message::Milliseconds {
-                    value: rule.within_ms,
-                },
-                Message::ApprovalTimeLimit,
-            ));
+        let value = rule.within_ms;
+        if !APPROVED_WITHIN_MS.contains(&value) {
+            let found = Message::Milliseconds { value };
+            return refuse(Quantity::ApprovalTime, found, Message::ApprovalTimeLimit);
         }
         if matches!(rule.from, AccessRole::Viewer | AccessRole::Node) {
-            return Err(Rejection::out_of_bounds(
-                Quantity::ApproverRole,
-                Message::Verbatim {
-                    value: rule.from.to_string(),
-                },
-                Message::ApproverRoles,
-            ));
+            let found = verbatim(rule.from.to_string());
+            return refuse(Quantity::ApproverRole, found, Message::ApproverRoles);
         }
         Ok(self.rules.insert(action, rule) != Some(rule))
     }

@@ -164,11 +164,7 @@ impl AccessStore {
 
 impl<'a> Roles<'a> {
     pub(crate) fn owner_of(&self, name: &Name) -> Option<&'a Principal> {
-        self.access
-            .owners
-            .by_name
-            .get(name)
-            .map(|owner| &owner.user)
+        Some(&self.access.owners.by_name.get(name)?.user)
     }
 
     /// Refuses a name that belongs to another user. A node and its agent must be of one team.

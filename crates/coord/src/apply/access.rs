@@ -133,10 +133,8 @@ impl State {
             self.roles()
                 .allow(user, Action::Contend, Some(group.key.name.as_str()))?;
         }
-        let node = self
-            .sessions
-            .live(key)
-            .and_then(|session| session.node.clone());
+        let session = self.sessions.live(key);
+        let node = session.and_then(|session| session.node.clone());
         let agent = self.operations.agents().node_of(key.id).cloned();
         let names = [node.map(Name::Node), agent.map(Name::Agent)];
         names

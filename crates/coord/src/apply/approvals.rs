@@ -28,7 +28,7 @@ impl State {
         envelope: &Envelope,
     ) -> Outcome {
         match self.policy().approvals_for(envelope) {
-            Some((action, on, rule)) => self.ask(cx, term, envelope, action, on, rule),
+            Some(needed) => self.ask(cx, term, envelope, needed),
             None => self.execute_first(cx, term, envelope),
         }
     }
@@ -47,9 +47,7 @@ impl State {
         cx: &mut Context<'_>,
         term: Term,
         envelope: &Envelope,
-        action: Action,
-        on: String,
-        rule: ApprovalRule,
+        (action, on, rule): (Action, String, ApprovalRule),
     ) -> Outcome {
         let change = match &envelope.command {
             Command::AskForMembers {
@@ -73,14 +71,13 @@ impl State {
             }
         };
         let now = self.cluster_time;
-        let lapsed = self
-            .access
-            .waiting_changes(now)
-            .filter(|(number, waiting)| self.policy().has_lapsed(*number, waiting, envelope.wall));
+        let (policy, waiting) = (self.policy(), self.access.waiting_changes(now));
+        let lapsed =
+            waiting.filter(|(number, waiting)| policy.has_lapsed(*number, waiting, envelope.wall));
         let lapsed: BTreeSet<_> = lapsed.map(|(number, _)| number).collect();
         let basis = self
             .has(Rule::ApprovalsLapse)
-            .then(|| self.policy().basis_of(&change));
+            .then(|| policy.basis_of(&change));
         let waiting = WaitingChange {
             change,
             action,
@@ -155,18 +152,14 @@ impl State {
             Decision::Override { reason } => {
                 self.roles()
                     .allow(caller, Action::ChangeAccess, EVERYWHERE)?;
-                validate::within(
-                    Quantity::ReasonSize,
-                    reason.trim().len(),
-                    1,
-                    REASON_BYTES_MAX,
-                )?;
+                let reason = reason.trim();
+                validate::within(Quantity::ReasonSize, reason.len(), 1, REASON_BYTES_MAX)?;
                 let made = Override {
                     number,
                     what: self.now().text(waiting.change.describe()),
                     asked_by: waiting.by.clone(),
                     by: caller.clone(),
-                    reason: reason.trim().to_owned(),
+                    reason: reason.to_owned(),
                     at: envelope.wall,
                 };
                 let outcome = self.make(cx, term, envelope, number, waiting, decision)?;
@@ -195,14 +188,9 @@ impl State {
                 Some(change)
             }
             AskedChange::Command(mut command) => {
-                if let Command::Auth {
-                    caller: Some(caller),
-                    ..
-                }
-                | Command::RevokeLease {
-                    caller: Some(caller),
-                    ..
-                } = &mut *command
+                if let Command::Auth { caller, .. } | Command::RevokeLease { caller, .. } =
+                    &mut *command
+                    && let Some(caller) = caller
                 {
                     caller.auth_revision = self.auth.revision();
                 }

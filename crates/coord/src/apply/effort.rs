@@ -142,10 +142,8 @@ impl State {
         if keeps_roles {
             return 1;
         }
-        let sessions = self
-            .sessions
-            .nodes()
-            .filter_map(|node| self.sessions.get(node.session?));
+        let nodes = self.sessions.nodes();
+        let sessions = nodes.filter_map(|node| self.sessions.get(node.session?));
         let concerned =
             sessions.filter(|session| user.is_none_or(|user| session.principal.as_str() == user));
         let disowned = match command {
@@ -154,10 +152,8 @@ impl State {
             } => self.sessions.count(),
             _ => 0,
         };
-        1 + disowned
-            + concerned
-                .map(|session| self.groups.seat_size(session.key.id))
-                .sum::<usize>()
+        let seats = concerned.map(|session| self.groups.seat_size(session.key.id));
+        1 + disowned + seats.sum::<usize>()
     }
 }
 

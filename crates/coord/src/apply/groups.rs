@@ -75,18 +75,15 @@ impl State {
         reports: &[(TenureId, Report)],
     ) -> Outcome {
         self.sessions.find(key)?;
-        self.apply_batch(
-            cx,
-            (Quantity::Reports, reports),
-            |state, cx, (tenure, report)| {
-                if let Report::Released { .. } = report
-                    && let Ok(id) = state.groups().reported(tenure)
-                    && state.groups().by_id(id).holder() == Some(key.id)
-                {
-                    state.shard_writer().keep_needed_leader(cx, id);
-                }
-                state.group_writer().report(cx, key, tenure, *report)
-            },
-        )
+        self.apply_batch(cx, (Quantity::Reports, reports), |state, cx, item| {
+            let (tenure, report) = item;
+            if let Report::Released { .. } = report
+                && let Ok(id) = state.groups().reported(tenure)
+                && state.groups().by_id(id).holder() == Some(key.id)
+            {
+                state.shard_writer().keep_needed_leader(cx, id);
+            }
+            state.group_writer().report(cx, key, tenure, *report)
+        })
     }
 }

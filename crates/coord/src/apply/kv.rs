@@ -10,10 +10,9 @@ use quorate_types::{Cause, Principal, ReplicaId, SessionId};
 use crate::command::{AlarmAction, AlarmKind, RequestKey, validate};
 use crate::context::Context;
 use crate::kv;
-use crate::kv::compact::SWEPT_MAX;
 use crate::kv::{KvCaller, KvError, KvOp, KvStore};
 use crate::level::Rule;
-use crate::reply::{Outcome, Rejection, Reply};
+use crate::reply::{Outcome, Rejection, Reply, refuse};
 use crate::sessions::spec::{LEASE_ID_MAX, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN};
 use crate::state::State;
 
@@ -116,11 +115,7 @@ impl State {
             }
         };
         if let Some(key) = key {
-            return Err(Rejection::out_of_bounds(
-                Quantity::KvRequestKey,
-                key,
-                Message::NoRequestKey,
-            ));
+            return refuse(Quantity::KvRequestKey, key, Message::NoRequestKey);
         }
         self.check_open()?;
         if has_put(op, |_| true) {
@@ -136,12 +131,8 @@ impl State {
         if self.has(Rule::SizeLimits) {
             self.check_amplification(op)?;
         }
-        let sessions = self.sessions.all();
-        let lives = |lease: u64| {
-            sessions
-                .get(&SessionId(lease))
-                .is_some_and(|session| !session.revoked)
-        };
+        let sessions = &self.sessions;
+        let lives = |id: u64| (sessions.get(SessionId(id))).is_some_and(|lease| !lease.revoked);
         let reply = self.kv.execute(op, &lives)?;
         Ok(Reply::Kv {
             revision: self.kv.revision(),
@@ -156,16 +147,6 @@ impl State {
         Ok(Reply::Compacted {
             revision: self.kv.revision(),
         })
-    }
-
-    /// Frees a part of the compacted history, and leaves the rest for the next `Advance`.
-    pub(super) fn sweep_kv(&mut self) {
-        self.kv.sweep(SWEPT_MAX);
-    }
-
-    /// Whether compacted history is still to be freed. If so, the leader proposes `Advance`.
-    pub(crate) fn has_kv_to_sweep(&self) -> bool {
-        self.kv.swept() < self.kv.compacted()
     }
 
     pub(super) fn grant_lease(
@@ -229,7 +210,7 @@ impl State {
         match action {
             AlarmAction::Raise if was_on => {}
             AlarmAction::Raise => {
-                validate::alarms(self.alarms.len() + 1)?;
+                validate::within(Quantity::Alarms, self.alarms.len() + 1, 0, ALARMS_MAX)?;
                 self.alarms.insert(alarm, ());
             }
             AlarmAction::Clear => {
@@ -245,10 +226,6 @@ fn has_put(op: &KvOp, matches: fn(&kv::Put) -> bool) -> bool {
     match op {
         KvOp::Put(put) => matches(put),
         KvOp::Range(_) | KvOp::DeleteRange(_) => false,
-        KvOp::Txn(txn) => txn
-            .success
-            .iter()
-            .chain(&txn.failure)
-            .any(|op| has_put(op, matches)),
+        KvOp::Txn(txn) => (txn.success.iter().chain(&txn.failure)).any(|op| has_put(op, matches)),
     }
 }

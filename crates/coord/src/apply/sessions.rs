@@ -1,11 +1,11 @@
 //! The beginning and the end of a session, which concern all subsystems.
 
-use quorate_types::{Cause, Principal, SessionKey, Term};
+use quorate_types::{Cause, Principal, SessionKey};
 
 use crate::access::owners::Name;
 use crate::command::validate;
 use crate::context::Context;
-use crate::reply::{Outcome, Rejection, Reply, done};
+use crate::reply::{Outcome, Reply, done};
 use crate::sessions::spec::NodeSpec;
 use crate::state::State;
 
@@ -34,22 +34,6 @@ impl State {
     pub(super) fn close_session(&mut self, cx: &mut Context<'_>, key: SessionKey) -> Outcome {
         self.sessions.find(key)?;
         self.end_sessions(cx, &[key], Cause::Closed);
-        done()
-    }
-
-    pub(super) fn expire_sessions(
-        &mut self,
-        cx: &mut Context<'_>,
-        entry: Term,
-        stamp: Term,
-        sessions: &[SessionKey],
-    ) -> Outcome {
-        // The leader that decided this may have been deposed, and its successor may have answered
-        // keep-alives since (protocol, section 2).
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
-        self.end_sessions(cx, sessions, Cause::Expired);
         done()
     }
 

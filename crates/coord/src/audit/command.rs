@@ -46,19 +46,15 @@ impl Subcommand for AuditCommand {
     fn audit(&self) -> Option<(Message, Vec<Subject>)> {
         match self.clone() {
             Self::Denied { user, call, count } => {
-                let subjects = user
-                    .iter()
-                    .map(|caller| Subject::User(caller.to_string()))
-                    .collect();
-                Some((Message::Denied { user, call, count }, subjects))
+                let subject = user.as_ref().map(|user| Subject::User(user.to_string()));
+                let what = Message::Denied { user, call, count };
+                Some((what, Vec::from_iter(subject)))
             }
             Self::DownloadSnapshot => Some((Message::DownloadSnapshot, Vec::new())),
-            Self::TransferLeader(to) => Some((
-                Message::TransferLeader {
-                    to: to.map(|server| server.0),
-                },
-                vec![Subject::Servers],
-            )),
+            Self::TransferLeader(to) => {
+                let to = to.map(|server| server.0);
+                Some((Message::TransferLeader { to }, vec![Subject::Servers]))
+            }
             Self::Endorse(_) => None,
         }
     }
@@ -77,10 +73,8 @@ impl Subcommand for AuditCommand {
 impl AuditCommand {
     pub(crate) fn apply(&self, record: &mut Arc<RecordStore>) -> Outcome {
         if let Self::Endorse(endorsed) = self {
-            Arc::make_mut(record)
-                .level3
-                .keys
-                .endorse(&endorsed.0, endorsed.1);
+            let keys = &mut Arc::make_mut(record).level3.keys;
+            keys.endorse(&endorsed.0, endorsed.1);
         }
         done()
     }

@@ -100,10 +100,8 @@ fn of_plan(plan: &OperationPlan, pacing: &OperationPacing) -> [Vec<Field>; 2] {
 fn of_new_groups(groups: &[(GroupName, GroupSpec)]) -> Vec<Field> {
     let (mut fields, mut plain) = (Vec::new(), Vec::new());
     for alike in groups.chunk_by(|one, other| one.1 == other.1) {
-        let (names, chosen) = (
-            alike.iter().map(|entry| &entry.0),
-            Field::chosen(&alike[0].1),
-        );
+        let names = alike.iter().map(|(name, _)| name);
+        let chosen = Field::chosen(&alike[0].1);
         if chosen.is_empty() {
             plain.extend(names);
         } else if groups.len() > 1 {
@@ -185,8 +183,7 @@ impl AuditReader<'_> {
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => {
-                let old = self.policy.shards.sets().find(|(name, _)| *name == set);
-                let old = old.map(|(_, set)| set.spec.clone()).unwrap_or_default();
+                let old = self.policy.shards.spec_of(set).cloned().unwrap_or_default();
                 [
                     Field::changed(&without_group(&old), &without_group(spec)),
                     of_spec_change(&old.group, &spec.group),
@@ -210,13 +207,7 @@ impl AuditReader<'_> {
             Command::Access {
                 change: AccessChange::Require { action, rule },
             } => {
-                let old = self
-                    .policy
-                    .nodes
-                    .roles
-                    .access
-                    .approval_rules()
-                    .find(|(of, _)| of == action);
+                let old = self.access.approval_rules().find(|(of, _)| of == action);
                 old.map_or_else(
                     || Vec::from_iter(rule.map(|rule| Field::new("within_ms", &rule.within_ms))),
                     |(_, old)| Field::changed(&Some(old), rule),
@@ -251,18 +242,15 @@ impl AuditReader<'_> {
     }
 
     fn fields_of_session(&self, id: SessionId) -> Vec<Field> {
-        let fields = self.policy.nodes.sessions.get(id).map(|session| {
+        let nodes = self.policy.nodes;
+        let fields = nodes.sessions.get(id).map(|session| {
             [
                 Field::new("user", &session.principal),
                 Field::new("node", &session.node),
             ]
         });
-        let agents = self
-            .policy
-            .nodes
-            .agents
-            .present()
-            .filter(|(_, agent)| agent.session == id);
+        let present = nodes.agents.present();
+        let agents = present.filter(|(_, agent)| agent.session == id);
         let agents = agents.map(|(name, _)| Field::new("agent", name));
         // Leave out the keys' names: readers of the audit log may lack the right to see them.
         let has_keys = self.kv.lease_keys(id.0).next().is_some();

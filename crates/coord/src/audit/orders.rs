@@ -3,6 +3,7 @@
 use quorate_record::{Approvals, Change, Subject};
 use quorate_types::{ChangeNumber, SessionId};
 
+use crate::access::AccessStore;
 use crate::access::approvals::{AskedChange, Decision, WaitingChange};
 use crate::audit::RecordStore;
 use crate::command::subjects::reporting_session;
@@ -18,6 +19,7 @@ use crate::policy::Policy;
 pub struct AuditReader<'a> {
     pub(crate) record: &'a RecordStore,
     pub(crate) policy: Policy<'a>,
+    pub(crate) access: &'a AccessStore,
     pub(crate) operations: &'a OperationStore,
     pub(crate) kv: &'a KvStore,
     pub(crate) now: Now,
@@ -52,12 +54,7 @@ impl AuditReader<'_> {
             Command::RevokeSession { .. } => on.extend(self.session_subjects(command)),
             Command::AskForMembers { .. } => on.push(Subject::Servers),
             Command::Decide { change, .. } => {
-                let mut waiting = self
-                    .policy
-                    .nodes
-                    .roles
-                    .access
-                    .waiting_changes(self.now.time);
+                let mut waiting = self.access.waiting_changes(self.now.time);
                 if let Some((_, waiting)) = waiting.find(|waiting| waiting.0 == *change) {
                     on = self.subjects_of_change(waiting);
                 }

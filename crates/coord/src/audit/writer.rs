@@ -79,10 +79,9 @@ impl AuditWriter<'_> {
         let what = Message::Restored {
             items: old.size(),
             root: format!("{:?}", old.root()),
-        }
-        .into();
+        };
         let change = Change::Ordered {
-            what,
+            what: what.into(),
             on: vec![Subject::Servers],
             approvals: None,
         };
@@ -258,19 +257,12 @@ impl AuditWriter<'_> {
     }
 
     fn moves_in(&self, events: &[Event]) -> Vec<Move> {
-        events
-            .iter()
-            .filter_map(|event| move_of(self, event))
-            .collect()
+        Vec::from_iter(events.iter().filter_map(|event| move_of(self, event)))
     }
 
     /// Adds as many items as the changes need.
     fn add_items(&mut self, by: &Principal, trace: TraceId, found: Noted, events: &mut Vec<Event>) {
-        let Noted {
-            mut changes,
-            mut moves,
-            mut keys,
-        } = found;
+        let (mut changes, mut moves, mut keys) = (found.changes, found.moves, found.keys);
         while !changes.is_empty() || !moves.is_empty() || !keys.is_empty() {
             let mut bytes = 0;
             // One order can skip thousands of steps.
@@ -409,16 +401,12 @@ fn move_of(writer: &AuditWriter<'_>, event: &Event) -> Option<Move> {
                 && *cause == Cause::Released
                 && writer.now.has(Rule::AuditRevocationCause) =>
         {
-            let cause = writer
-                .groups
-                .get(&tenure.key.group)
-                .map_or(Cause::Deleted, |group| {
-                    let past = group
-                        .history
-                        .iter()
-                        .find(|past| past.number == tenure.key.number);
-                    past.and_then(|past| past.revoked_for).unwrap_or(*cause)
-                });
+            let group = writer.groups.get(&tenure.key.group);
+            let cause = group.map_or(Cause::Deleted, |group| {
+                let mut history = group.history.iter();
+                let past = history.find(|past| past.number == tenure.key.number);
+                past.and_then(|past| past.revoked_for).unwrap_or(*cause)
+            });
             Moved::Ended { cause }
         }
         Phase::Vacant if led => Moved::Ended { cause: *cause },

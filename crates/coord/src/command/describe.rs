@@ -7,6 +7,7 @@ use crate::access::AccessChange;
 use crate::access::approvals::Decision;
 use crate::command::{AlarmAction, AlarmKind, Command, Subcommand};
 use crate::kv::AuthChange;
+use crate::reply::verbatim;
 
 impl Command {
     /// What it does. Commands that no operator orders have no message of their own.
@@ -61,9 +62,7 @@ impl Command {
             },
             Self::Access { change } => change.describe(),
             Self::Auth { change, .. } => change.describe(),
-            Self::AskForMembers { what, .. } => Message::Verbatim {
-                value: what.clone(),
-            },
+            Self::AskForMembers { what, .. } => verbatim(what),
             Self::Decide { change, decision } => match decision.clone() {
                 Decision::Approve => Message::Approve { change: *change },
                 Decision::Reject => Message::Reject { change: *change },

@@ -1,6 +1,6 @@
 //! Approximate sizes of commands: encoded, for admission and limits, and in memory, for the log.
 
-use quorate_types::{Payload, StepResult, heap_bytes};
+use quorate_types::{Payload, StepResult, TenureId, heap_bytes};
 
 use crate::operations::command::{offer_bytes, plan_bytes};
 
@@ -96,6 +96,14 @@ impl Reply {
     }
 }
 
+fn sum<T>(items: &[T], size_bytes: impl Fn(&T) -> usize) -> usize {
+    items.iter().map(size_bytes).sum()
+}
+
+fn tenure_bytes(tenure: &TenureId) -> usize {
+    tenure.group.as_str().len() + FIXED_BYTES
+}
+
 fn caller_bytes(caller: Option<&KvCaller>) -> usize {
     caller.map_or(0, |caller| caller.user.len() + 16)
 }
@@ -115,26 +123,16 @@ impl Command {
     pub fn size_bytes(&self) -> usize {
         match self {
             Command::OpenSession { node, .. } => node.as_ref().map_or(0, NodeSpec::size_bytes),
-            Command::CreateGroups { groups } => groups
-                .iter()
-                .map(|(name, spec)| name.as_str().len() + spec.size_bytes())
-                .sum(),
+            Command::CreateGroups { groups } => sum(groups, |(name, spec)| {
+                name.as_str().len() + spec.size_bytes()
+            }),
             Command::UpdateGroup { group, spec, .. } => group.as_str().len() + spec.size_bytes(),
-            Command::Contend { groups, .. } => groups
-                .iter()
-                .map(|(name, spec)| name.as_str().len() + spec.size_bytes())
-                .sum(),
-            Command::Withdraw { groups, .. } => {
-                groups.iter().map(|name| name.as_str().len() + 2).sum()
-            }
-            Command::Report { reports, .. } => reports
-                .iter()
-                .map(|(tenure, _)| tenure.group.as_str().len() + FIXED_BYTES)
-                .sum(),
-            Command::VacateTenures { tenures, .. } => tenures
-                .iter()
-                .map(|tenure| tenure.group.as_str().len() + FIXED_BYTES)
-                .sum(),
+            Command::Contend { groups, .. } => sum(groups, |(name, spec)| {
+                name.as_str().len() + spec.size_bytes()
+            }),
+            Command::Withdraw { groups, .. } => sum(groups, |name| name.as_str().len() + 2),
+            Command::Report { reports, .. } => sum(reports, |(tenure, _)| tenure_bytes(tenure)),
+            Command::VacateTenures { tenures, .. } => sum(tenures, tenure_bytes),
             Command::ExpireSessions { sessions, .. } | Command::UnmarkSilent { sessions, .. } => {
                 sessions.len() * 20
             }
@@ -147,10 +145,8 @@ impl Command {
             }
             Command::AdmitNode { node, .. } => node.as_str().len(),
             Command::Rebalance { prefix, .. } => prefix.len(),
-            Command::ReportFaulty { tenure, reason, .. } => {
-                tenure.group.as_str().len() + reason.len() + FIXED_BYTES
-            }
-            Command::WithdrawReport { tenure, .. } => tenure.group.as_str().len() + FIXED_BYTES,
+            Command::ReportFaulty { tenure, reason, .. } => tenure_bytes(tenure) + reason.len(),
+            Command::WithdrawReport { tenure, .. } => tenure_bytes(tenure),
             Command::Kv { caller, op } => caller_bytes(caller.as_ref()) + op.size_bytes(),
             Command::CompactKv { caller, .. }
             | Command::GrantLease { caller, .. }
@@ -184,8 +180,7 @@ impl Command {
             Command::CreateShards { set, spec, .. } => set.as_str().len() + heap_bytes(spec),
             Command::SteerShards { order } => heap_bytes(order),
             Command::HostShards { set, loads, .. } => {
-                let loads = loads.iter().map(|(shard, _)| shard.as_str().len() + 6);
-                set.as_str().len() + loads.sum::<usize>()
+                set.as_str().len() + sum(loads, |(shard, _)| shard.as_str().len() + 6)
             }
             Command::ShardMerged { shard, .. } => shard.as_str().len(),
             Command::Decide { decision, .. } => match decision {

@@ -6,9 +6,8 @@ use quorate_types::{
     SPEC_BYTES_MAX,
 };
 
-use crate::apply::kv::ALARMS_MAX;
 use crate::groups::contract::CONTRACT_VERSIONS;
-use crate::reply::Rejection;
+use crate::reply::{Rejection, refuse};
 use crate::sessions::spec::{NodeSpec, TTL_MS_MAX, TTL_MS_MIN};
 
 /// Longest deadline, minimum tenure or cool-down in milliseconds: one day.
@@ -59,10 +58,6 @@ pub(crate) fn ttl(ttl_ms: u64) -> Result<(), Rejection> {
     within(Quantity::SessionTtl, ttl_ms, TTL_MS_MIN, TTL_MS_MAX)
 }
 
-pub(crate) fn alarms(count: usize) -> Result<(), Rejection> {
-    within(Quantity::Alarms, count, 0, ALARMS_MAX)
-}
-
 pub(crate) fn batch(what: Quantity, count: usize) -> Result<(), Rejection> {
     within(what, count, 0, BATCH_MAX)
 }
@@ -73,11 +68,8 @@ pub(crate) fn node(spec: &NodeSpec) -> Result<(), Rejection> {
     let (min, max) = (spec.contract_min.0, spec.contract_max.0);
     if min > max || min > *CONTRACT_VERSIONS.end() || max < *CONTRACT_VERSIONS.start() {
         let versions = |min, max| {
-            Message::Between {
-                min: wide(min),
-                max: wide(max),
-            }
-            .into()
+            let (min, max) = (wide(min), wide(max));
+            Message::Between { min, max }.into()
         };
         return Err(Rejection::ContractMismatch {
             found: versions(min, max),
@@ -88,41 +80,21 @@ pub(crate) fn node(spec: &NodeSpec) -> Result<(), Rejection> {
 }
 
 pub(crate) fn group(spec: &GroupSpec) -> Result<(), Rejection> {
-    within(
-        Quantity::PrepareDeadline,
-        spec.prepare_deadline_ms,
-        1,
-        DEADLINE_MS_MAX,
-    )?;
-    within(
-        Quantity::HandoverDeadline,
-        spec.handover_deadline_ms,
-        1,
-        DEADLINE_MS_MAX,
-    )?;
-    within(
-        Quantity::MinimumTenure,
-        spec.minimum_tenure_ms,
-        0,
-        DEADLINE_MS_MAX,
-    )?;
-    within(Quantity::Cooldown, spec.cooldown_ms, 0, DEADLINE_MS_MAX)?;
-    within(
+    let deadline = |what, ms, min| within(what, ms, min, DEADLINE_MS_MAX);
+    deadline(Quantity::PrepareDeadline, spec.prepare_deadline_ms, 1)?;
+    deadline(Quantity::HandoverDeadline, spec.handover_deadline_ms, 1)?;
+    deadline(Quantity::MinimumTenure, spec.minimum_tenure_ms, 0)?;
+    deadline(Quantity::Cooldown, spec.cooldown_ms, 0)?;
+    deadline(
         Quantity::CooldownMax,
         spec.cooldown_max_ms,
         spec.cooldown_ms,
-        DEADLINE_MS_MAX,
     )?;
     within(Quantity::GroupWeight, spec.weight, 1, u32::MAX)?;
     if let DeposeQuorum::Reports { min } = spec.depose_quorum {
         within(Quantity::DeposeQuorum, min, 1, u32::MAX)?;
     }
-    within(
-        Quantity::DeposeWindow,
-        spec.depose_window_ms,
-        1,
-        DEADLINE_MS_MAX,
-    )?;
+    deadline(Quantity::DeposeWindow, spec.depose_window_ms, 1)?;
     within(Quantity::PreferredLabels, spec.prefer.len(), 0, PREFER_MAX)?;
     if let ElectionPolicy::Freshest {
         answers_min: Some(answers_min),
@@ -136,14 +108,11 @@ pub(crate) fn group(spec: &GroupSpec) -> Result<(), Rejection> {
 /// Control characters are refused, because the reason is shown on terminals.
 pub(crate) fn reason(reason: &str) -> Result<(), Rejection> {
     within(Quantity::ReasonSize, reason.len(), 1, REASON_BYTES_MAX)?;
-    match reason.chars().find(|c| c.is_control()) {
-        None => Ok(()),
-        Some(value) => Err(Rejection::out_of_bounds(
-            Quantity::ReasonCharacter,
-            Message::Character { value },
-            Message::NoControlCharacters,
-        )),
-    }
+    let Some(value) = reason.chars().find(|c| c.is_control()) else {
+        return Ok(());
+    };
+    let (found, allowed) = (Message::Character { value }, Message::NoControlCharacters);
+    refuse(Quantity::ReasonCharacter, found, allowed)
 }
 
 pub(crate) fn contender(spec: &ContenderSpec) -> Result<(), Rejection> {

@@ -300,7 +300,7 @@ pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<Elected> {
     let rank = |bid: &Bid| (bid.condition, !bid.last);
     let highest = bids.iter().map(rank).max()?;
     bids.retain(|bid| rank(bid) == highest);
-    // Ordered with the best first.
+    // The comparison is reversed, so the minimum is the best bid.
     let winner = (0..bids.len()).min_by(|&a, &b| bids[b].compare(&bids[a], group).0)?;
     let winner = bids.swap_remove(winner);
     // The last criterion that was needed against any other contender.

@@ -1,10 +1,10 @@
 //! What the end or the revocation of a session does to the groups that it takes part in.
 
-use quorate_types::{Cause, Phase, SessionId, TenureId, Term};
+use quorate_types::{Cause, Phase, SessionId, TenureId};
 
 use crate::context::Context;
 use crate::groups::{GroupId, GroupStore, GroupWriter};
-use crate::reply::{Outcome, Rejection, done};
+use crate::reply::{Outcome, done};
 
 /// Events of a session that ends, beside those of its groups.
 const EVENTS_BESIDE: usize = 16;
@@ -68,16 +68,7 @@ impl GroupWriter<'_> {
         }
     }
 
-    pub(crate) fn vacate_tenures(
-        &mut self,
-        cx: &mut Context<'_>,
-        entry: Term,
-        stamp: Term,
-        tenures: &[TenureId],
-    ) -> Outcome {
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
+    pub(crate) fn vacate_tenures(&mut self, cx: &mut Context<'_>, tenures: &[TenureId]) -> Outcome {
         for tenure in tenures {
             let Some(id) = self.groups.id_of(&tenure.group) else {
                 continue;
@@ -131,6 +122,7 @@ impl GroupWriter<'_> {
     /// Ends somebody else's session: its tenures are revoked and waited out (protocol, section 3).
     pub(crate) fn revoke_session(&mut self, cx: &mut Context<'_>, id: SessionId) -> Outcome {
         if self.sessions.revoke(cx, id)? {
+            // It loses its tenures, and its part in polls and handovers.
             let seat = self.groups.seat_of(id);
             for group in seat.held.iter() {
                 self.stop_tenure(cx, group, Cause::SessionRevoked);

@@ -112,9 +112,7 @@ impl GroupStore {
     pub(crate) fn load_level3_part(&mut self, polls: PollMemories) {
         self.polls = polls;
     }
-}
 
-impl GroupStore {
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
         self.polls.0.get(&id).map(Arc::as_ref)
     }

@@ -27,12 +27,9 @@ impl Policy<'_> {
                 .unwrap_or_default()
         };
         // Clients choose the ids of leases, so another user may get the same one.
+        let sessions = self.nodes.sessions;
         let of_session = |id: SessionId| Basis {
-            incarnation: self
-                .nodes
-                .sessions
-                .get(id)
-                .map(|session| session.key.created),
+            incarnation: sessions.get(id).map(|session| session.key.created),
             ..Basis::default()
         };
         match &**command {
@@ -68,25 +65,20 @@ impl Policy<'_> {
                 }
                 basis
             }
-            Command::Shards(ShardCommand::AcceptLoss { name, .. })
-                if self.shards.spec_of(name).is_some() =>
-            {
-                of_set(name)
+            Command::Shards(ShardCommand::AcceptLoss { name, .. }) => {
+                match self.shards.spec_of(name) {
+                    Some(_) => of_set(name),
+                    None => of_group(name),
+                }
             }
-            Command::Shards(ShardCommand::AcceptLoss { name, .. }) => of_group(name),
             Command::Access { change } => {
                 let is_concerned = |of: Action| match change {
                     AccessChange::Require { action, .. } => *action == of,
                     other => *other == AccessChange::Disable,
                 };
+                let rules = self.roles.access.approval_rules();
                 Basis {
-                    rules: self
-                        .nodes
-                        .roles
-                        .access
-                        .approval_rules()
-                        .filter(|entry| is_concerned(entry.0))
-                        .collect(),
+                    rules: rules.filter(|(action, _)| is_concerned(*action)).collect(),
                     ..Basis::default()
                 }
             }

@@ -62,7 +62,7 @@ impl Policy<'_> {
         envelope: &Envelope,
     ) -> Option<(Action, String, ApprovalRule)> {
         if envelope.request == RequestKey::Internal
-            || self.nodes.roles.access.approval_rules().next().is_none()
+            || self.roles.access.approval_rules().next().is_none()
         {
             return None;
         }
@@ -82,14 +82,11 @@ impl Policy<'_> {
             _ => (None, ""),
         };
         let mut rules = (named.into_iter().chain(self.side_effects(envelope)))
-            .filter_map(|action| Some((action, self.nodes.roles.access.approval_rule(action)?)));
+            .filter_map(|action| Some((action, self.roles.access.approval_rule(action)?)));
         let (action, first) = rules.next()?;
         let on = self.shard_scope(command).unwrap_or_else(|| on.to_owned());
-        Some((
-            action,
-            on,
-            rules.map(|(_, rule)| rule).fold(first, strictest),
-        ))
+        let rule = rules.map(|(_, rule)| rule).fold(first, strictest);
+        Some((action, on, rule))
     }
 
     /// The rule of a waiting change. By the time of an approval, it may cut a tenure that had not
@@ -99,12 +96,8 @@ impl Policy<'_> {
         let cuts = self.now.has(Rule::ApprovalsByEffect)
             && waiting.action != Action::ForcedTransfer
             && matches!(&waiting.change, AskedChange::Command(it) if self.may_cut_tenure(it));
-        let further = self
-            .nodes
-            .roles
-            .access
-            .approval_rule(Action::ForcedTransfer)
-            .filter(|_| cuts);
+        let forced = self.roles.access.approval_rule(Action::ForcedTransfer);
+        let further = forced.filter(|_| cuts);
         ApprovalRule {
             within_ms: waiting.rule.within_ms,
             ..further.into_iter().fold(waiting.rule, strictest)
@@ -122,11 +115,9 @@ impl Policy<'_> {
             Command::Access {
                 change: AccessChange::Require { action, rule },
             } => {
-                let both = rule.zip(self.nodes.roles.access.approval_rule(*action));
-                only_if(
-                    both.is_none_or(|(new, old)| strictest(new, old) != new),
-                    *action,
-                )
+                let both = rule.zip(self.roles.access.approval_rule(*action));
+                let is_weaker = both.is_none_or(|(new, old)| strictest(new, old) != new);
+                only_if(is_weaker, *action)
             }
             Command::StartOperation { plan } => only_if(drains(plan), Action::Drain),
             Command::Operations(OperationCommand::Start(start)) => {
@@ -169,7 +160,7 @@ impl Policy<'_> {
 
     /// Whether the command reports steps or shards for another user's session.
     pub(crate) fn reports_for_another(&self, envelope: &Envelope) -> bool {
-        self.nodes.roles.access.is_guarded()
+        self.roles.access.is_guarded()
             && reporting_session(&envelope.command)
                 .is_some_and(|key| self.nodes.is_of_another(&envelope.principal, key))
     }

@@ -55,14 +55,11 @@ impl SessionStore {
             ttl_ms,
         );
         if let Some(spec) = node {
-            let admission = self
-                .node(&spec.name)
-                .map(|n| n.admission)
-                .unwrap_or_default();
+            let admission = self.node(&spec.name).map(|node| node.admission);
             let filed = Node {
                 spec: Arc::new(spec.clone()),
                 session: Some(key.id),
-                admission,
+                admission: admission.unwrap_or_default(),
                 load: Load::default(),
             };
             self.nodes.insert(spec.name.clone(), Arc::new(filed));
@@ -88,13 +85,10 @@ impl SessionStore {
             created: now.revision_next(),
         };
         // Most sessions are of the same caller as the one before: keep one copy of its name.
-        let before = self
-            .by_id
-            .get_prev(&id)
-            .map(|(_, session)| &session.principal);
-        let principal = before
-            .filter(|other| *other == principal)
-            .unwrap_or(principal);
+        let principal = match self.by_id.get_prev(&id) {
+            Some((_, before)) if before.principal == *principal => &before.principal,
+            _ => principal,
+        };
         let session = Session {
             key,
             ttl_ms,
@@ -152,10 +146,7 @@ impl SessionStore {
 
     /// Forgets a node whose session and tenures have ended, unless an operator has closed it.
     pub(crate) fn release_node(&mut self, now: Now, cx: &mut Context<'_>, name: &NodeName) {
-        let node = self
-            .nodes
-            .get_mut(name)
-            .expect("a live session's node is filed");
+        let node = self.filed_node(name);
         assert_eq!(
             node.load,
             Load::default(),
@@ -166,7 +157,7 @@ impl SessionStore {
         if node.admission == NodeAdmission::Open || is_ephemeral {
             self.nodes.remove(name);
         } else {
-            Arc::make_mut(node).session = None;
+            Arc::make_mut(&mut self.nodes[name]).session = None;
         }
         cx.emit(Event::NodeChanged { node: name.clone() });
     }

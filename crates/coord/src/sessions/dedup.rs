@@ -10,6 +10,7 @@ use crate::command::RequestKey;
 use crate::level::Now;
 use crate::reply::{Outcome, Rejection, Reply};
 use crate::sessions::SessionStore;
+use crate::snapshot::ensure;
 
 /// How long a request without a session is remembered, in milliseconds of cluster time.
 pub const DEDUP_WINDOW_MS: u64 = 600_000;
@@ -27,14 +28,10 @@ struct Remembered {
 
 impl Remembered {
     fn cost(&self) -> usize {
-        cost(&self.outcome)
-    }
-}
-
-fn cost(outcome: &Outcome) -> usize {
-    match outcome {
-        Ok(Reply::Partly { refused, .. }) => 1 + refused.len(),
-        _ => 1,
+        match &*self.outcome {
+            Ok(Reply::Partly { refused, .. }) => 1 + refused.len(),
+            _ => 1,
+        }
     }
 }
 
@@ -59,58 +56,40 @@ impl Dedup {
     }
 
     pub(crate) fn rebuild(&mut self) {
-        self.by_age = self
-            .entries
-            .iter()
-            .map(|(id, entry)| (entry.serial, *id))
-            .collect();
+        let entries = self.entries.iter();
+        self.by_age = entries.map(|(id, entry)| (entry.serial, *id)).collect();
         self.cost = self.entries.values().map(Remembered::cost).sum();
     }
 
     pub(crate) fn check(&self) -> Result<(), String> {
-        if let Some((id, entry)) = self
-            .entries
-            .iter()
-            .find(|(_, entry)| entry.serial > self.serial_last)
-        {
-            return Err(format!(
-                "request {id} has serial {}, the last is {}",
-                entry.serial, self.serial_last
-            ));
+        let (last, requests, serials) = (self.serial_last, self.entries.len(), self.by_age.len());
+        for (id, Remembered { serial, .. }) in &self.entries {
+            ensure(*serial <= last, || {
+                format!("request {id} has serial {serial}, the last is {last}")
+            })?;
         }
-        if self.by_age.len() != self.entries.len() {
-            return Err(format!(
-                "{} requests have {} serials",
-                self.entries.len(),
-                self.by_age.len()
-            ));
-        }
-        Ok(())
+        ensure(serials == requests, || {
+            format!("{requests} requests have {serials} serials")
+        })
     }
 
     fn drop_oldest(&mut self) {
-        let Some((serial, id)) = self.by_age.get_min().map(|(serial, id)| (*serial, *id)) else {
+        let Some(&(serial, id)) = self.by_age.get_min() else {
             return;
         };
         self.by_age.remove(&serial);
-        let entry = self
-            .entries
-            .remove(&id)
-            .expect("an entry listed by age exists");
-        self.cost -= entry.cost();
+        let entry = self.entries.remove(&id);
+        self.cost -= entry.expect("an entry listed by age exists").cost();
     }
 
-    fn oldest(&self) -> Option<&Remembered> {
-        self.by_age
-            .get_min()
-            .and_then(|(_, id)| self.entries.get(id))
+    /// The age of the oldest entry.
+    fn oldest_ms(&self, now: ClusterTime) -> Option<u64> {
+        let (_, id) = self.by_age.get_min()?;
+        Some(now.ms_since(self.entries.get(id)?.at))
     }
 
     fn forget_old(&mut self, now: ClusterTime) {
-        while self
-            .oldest()
-            .is_some_and(|entry| now.ms_since(entry.at) >= DEDUP_WINDOW_MS)
-        {
+        while self.oldest_ms(now).is_some_and(|ms| ms >= DEDUP_WINDOW_MS) {
             self.drop_oldest();
         }
     }
@@ -119,10 +98,7 @@ impl Dedup {
     fn make_room(&mut self, now: ClusterTime) -> Result<(), Rejection> {
         self.forget_old(now);
         while self.cost >= DEDUP_ENTRIES_MAX {
-            if self
-                .oldest()
-                .is_some_and(|entry| now.ms_since(entry.at) < DEDUP_KEPT_MS_MIN)
-            {
+            if self.oldest_ms(now).is_some_and(|ms| ms < DEDUP_KEPT_MS_MIN) {
                 return Err(Rejection::DedupWindowFull {
                     count: self.entries.len() as u64,
                 });
@@ -149,14 +125,6 @@ impl Dedup {
     }
 }
 
-/// What is known of a request before it is applied.
-pub(crate) enum Recall {
-    /// It is new.
-    New,
-    /// It was applied before, or must not be applied: this is the answer.
-    Answer(Outcome),
-}
-
 impl SessionStore {
     /// The remembered outcome of a request without a session.
     #[must_use]
@@ -170,8 +138,8 @@ impl SessionStore {
         let dedup = &self.dedup;
         // Evicting one reply with many refusals can free two thirds of the table.
         let is_crowded = dedup.cost >= DEDUP_ENTRIES_MAX / 4;
-        let kept_ms = match dedup.oldest() {
-            Some(oldest) if is_crowded => now.time.ms_since(oldest.at),
+        let kept_ms = match dedup.oldest_ms(now.time) {
+            Some(oldest_ms) if is_crowded => oldest_ms,
             _ => DEDUP_WINDOW_MS,
         };
         age_ms >= kept_ms.max(DEDUP_KEPT_MS_MIN)
@@ -195,43 +163,33 @@ impl SessionStore {
             })
     }
 
-    /// Looks up whether a request was applied before.
-    pub(crate) fn recall(&mut self, now: Now, request: &RequestKey) -> Recall {
-        match request {
-            RequestKey::Internal | RequestKey::Unkeyed => Recall::New,
+    /// The answer to a request that was applied before, or must not be applied. `None`: it is new.
+    pub(crate) fn recall(&mut self, now: Now, request: &RequestKey) -> Option<Outcome> {
+        match *request {
+            RequestKey::Internal | RequestKey::Unkeyed => None,
             RequestKey::Session { session, seq } => {
-                let Some(found) = self.live(*session) else {
-                    return Recall::Answer(Err(Rejection::UnknownSession {
-                        session: session.id,
-                    }));
+                let found = match self.find(session) {
+                    Ok(found) => found,
+                    Err(unknown) => return Some(Err(unknown)),
                 };
-                if let Some(outcome) = found
-                    .request_outcome
-                    .as_ref()
-                    .filter(|_| found.request_seq == *seq)
+                if let Some(outcome) = &found.request_outcome
+                    && found.request_seq == seq
                 {
-                    return Recall::Answer((**outcome).clone());
+                    return Some((**outcome).clone());
                 }
                 let expected = found.request_seq.saturating_add(1);
-                if *seq != expected {
-                    return Recall::Answer(Err(Rejection::RequestOutOfOrder {
-                        session: session.id,
-                        seq: *seq,
-                        expected,
-                    }));
-                }
-                Recall::New
+                (seq != expected).then_some(Err(Rejection::RequestOutOfOrder {
+                    session: session.id,
+                    seq,
+                    expected,
+                }))
             }
             RequestKey::Caller(id) => {
-                let now = now.time;
-                self.dedup.forget_old(now);
-                if let Some(outcome) = self.dedup.outcome(*id) {
-                    return Recall::Answer(outcome.clone());
+                self.dedup.forget_old(now.time);
+                if let Some(outcome) = self.dedup.outcome(id) {
+                    return Some(outcome.clone());
                 }
-                match self.dedup.make_room(now) {
-                    Ok(()) => Recall::New,
-                    Err(full) => Recall::Answer(Err(full)),
-                }
+                self.dedup.make_room(now.time).err().map(Err)
             }
         }
     }
@@ -242,11 +200,7 @@ impl SessionStore {
             RequestKey::Internal | RequestKey::Unkeyed => {}
             RequestKey::Session { session, seq } => {
                 if self.live(*session).is_some() {
-                    let found = self
-                        .by_id
-                        .get_mut(&session.id)
-                        .expect("the session was found live just above");
-                    let found = Arc::make_mut(found);
+                    let found = Arc::make_mut(&mut self.by_id[&session.id]);
                     found.request_seq = *seq;
                     found.request_outcome = Some(Arc::new(outcome.clone()));
                 }

@@ -6,38 +6,20 @@
 
 use std::sync::Arc;
 
-use quorate_types::{SessionKey, Term};
+use quorate_types::SessionKey;
 
-use crate::reply::{Outcome, Rejection, done};
+use crate::reply::{Outcome, done};
 use crate::sessions::SessionStore;
 
 impl SessionStore {
-    pub(crate) fn mark_silent(
-        &mut self,
-        entry: Term,
-        stamp: Term,
-        marks: &[(SessionKey, u64)],
-    ) -> Outcome {
-        // The leader that heard nothing may have been deposed, and its successor may have answered
-        // keep-alives since.
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
+    pub(crate) fn mark_silent(&mut self, marks: &[(SessionKey, u64)]) -> Outcome {
         for (key, left_ms) in marks {
             self.set_silent(*key, Some(*left_ms));
         }
         done()
     }
 
-    pub(crate) fn unmark_silent(
-        &mut self,
-        entry: Term,
-        stamp: Term,
-        sessions: &[SessionKey],
-    ) -> Outcome {
-        if entry != stamp {
-            return Err(Rejection::StaleTerm);
-        }
+    pub(crate) fn unmark_silent(&mut self, sessions: &[SessionKey]) -> Outcome {
         for key in sessions {
             self.set_silent(*key, None);
         }
@@ -46,26 +28,18 @@ impl SessionStore {
 
     /// Sets or removes a mark, if the session lives and is not revoked.
     fn set_silent(&mut self, key: SessionKey, left_ms: Option<u64>) {
-        if self.unrevoked(key).is_err() {
+        let Ok(session) = self.unrevoked(key) else {
             return;
-        }
-        let session = self
-            .by_id
-            .get_mut(&key.id)
-            .expect("the session was found live just above");
+        };
         let silent_ms = left_ms.map(|left_ms| left_ms.min(session.ttl_ms));
         if session.silent_ms != silent_ms {
-            Arc::make_mut(session).silent_ms = silent_ms;
+            Arc::make_mut(&mut self.by_id[&key.id]).silent_ms = silent_ms;
         }
     }
 
     pub(crate) fn forget_marks(&mut self) {
-        let marked: Vec<SessionKey> = self
-            .iter()
-            .filter(|session| session.silent_ms.is_some())
-            .map(|session| session.key)
-            .collect();
-        for key in marked {
+        let marked = self.iter().filter(|session| session.silent_ms.is_some());
+        for key in marked.map(|session| session.key).collect::<Vec<_>>() {
             self.set_silent(key, None);
         }
     }

@@ -46,9 +46,7 @@ impl SessionStore {
     pub(crate) fn check_requests(&self) -> Result<(), String> {
         self.dedup.check()
     }
-}
 
-impl SessionStore {
     pub(crate) fn check_sessions(&self, now: Now) -> Result<(), String> {
         for (id, session) in &self.by_id {
             // Native sessions are numbered up to `last`; leases may have any id.
@@ -60,12 +58,10 @@ impl SessionStore {
             ensure(session.key.created <= now.revision, || {
                 format!("session {id} was opened in the future")
             })?;
-            ensure(
-                session
-                    .silent_ms
-                    .is_none_or(|left_ms| left_ms <= session.ttl_ms && !session.revoked),
-                || format!("session {id} is wrongly marked as silent"),
-            )?;
+            let may_be_left = |left_ms| left_ms <= session.ttl_ms && !session.revoked;
+            ensure(session.silent_ms.is_none_or(may_be_left), || {
+                format!("session {id} is wrongly marked as silent")
+            })?;
             if let Some(name) = &session.node {
                 let node = self
                     .nodes
@@ -84,13 +80,9 @@ impl SessionStore {
                 None => ensure(node.admission != NodeAdmission::Open, || {
                     format!("node {name:?} is kept for nothing")
                 })?,
-                Some(id) => {
-                    let session = self.by_id.get(&id);
-                    ensure(
-                        session.is_some_and(|s| s.node.as_ref() == Some(name)),
-                        || format!("node {name:?} is not live under {id}"),
-                    )?;
-                }
+                Some(id) => ensure(self.node_name(id) == Some(name), || {
+                    format!("node {name:?} is not live under {id}")
+                })?,
             }
         }
         Ok(())
@@ -108,12 +100,8 @@ impl SessionStore {
 
     /// Ends revoked sessions, and those whose owners may believe in tenures.
     pub(crate) fn end_bound_sessions(&mut self, kv: &mut KvStore) {
-        let is_bound = |id: &SessionId| {
-            let session = self.get(*id).expect("a listed session exists");
-            session.node.is_some() || session.revoked
-        };
-        let over: Vec<SessionId> = self.by_id.keys().copied().filter(is_bound).collect();
-        for id in over {
+        let over = (self.iter()).filter(|session| session.node.is_some() || session.revoked);
+        for id in over.map(|session| session.key.id).collect::<Vec<_>>() {
             self.by_id.remove(&id);
             kv.end_lease(id.0);
         }

@@ -26,9 +26,7 @@ impl ShardStore {
             self.replica_sets.deletions.remove(order);
         }
     }
-}
 
-impl ShardStore {
     /// Whether a node's session hosts a set by `HostReplicas`, and so gets directives about it.
     pub(super) fn hosts_replica_sets(&self, node: &NodeName, set: &GroupName) -> bool {
         let sets = self.replica_sets.hosting.get(node);

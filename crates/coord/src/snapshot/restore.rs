@@ -60,18 +60,12 @@ impl State {
     /// has passed in the new cluster's time.
     #[must_use]
     pub fn restored(mut self, restore: &Restore) -> Self {
-        let nodes = self
-            .sessions
-            .iter()
-            .filter(|session| session.node.is_some());
+        let sessions = self.sessions.iter();
+        let nodes = sessions.filter(|session| session.node.is_some());
         let longest = nodes.map(|session| session.ttl_ms).max().unwrap_or(0);
         let longest = Duration::from_millis(longest.max(restore.ttl_ms_longest));
-        let wait = restore
-            .drift
-            .stretch(longest)
-            .as_nanos()
-            .div_ceil(1_000_000);
-        let wait_ms = u64::try_from(wait).unwrap_or(u64::MAX);
+        let wait = restore.drift.stretch(longest);
+        let wait_ms = u64::try_from(wait.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         let granting_from = self.cluster_time.plus_ms(wait_ms);
         // First, because everything written below belongs to the new history.
         self.skip_epoch();

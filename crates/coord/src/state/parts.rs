@@ -108,11 +108,7 @@ impl State {
     /// Who may do what.
     #[must_use]
     pub fn roles(&self) -> Roles<'_> {
-        Roles {
-            access: &self.access,
-            auth: &self.auth,
-            now: self.now(),
-        }
+        Roles::new(&self.access, &self.auth, self.now())
     }
 
     /// The health and the users of nodes.
@@ -151,6 +147,7 @@ impl State {
     #[must_use]
     pub fn policy(&self) -> Policy<'_> {
         Policy {
+            roles: self.roles(),
             nodes: self.nodes(),
             groups: &self.groups,
             shards: &self.shards,
@@ -164,6 +161,7 @@ impl State {
         AuditReader {
             record: &self.record,
             policy: self.policy(),
+            access: &self.access,
             operations: &self.operations,
             kv: &self.kv,
             now: self.now(),
@@ -183,11 +181,7 @@ impl State {
         GroupWriter {
             groups: &mut self.groups,
             sessions: &mut self.sessions,
-            roles: Roles {
-                access: &self.access,
-                auth: &self.auth,
-                now,
-            },
+            roles: Roles::new(&self.access, &self.auth, now),
             agents: self.operations.agents(),
             steps: &*self.operations,
             shards: &*self.shards,
@@ -201,11 +195,7 @@ impl State {
             shards: &mut self.shards,
             groups: &mut self.groups,
             sessions: &mut self.sessions,
-            roles: Roles {
-                access: &self.access,
-                auth: &self.auth,
-                now,
-            },
+            roles: Roles::new(&self.access, &self.auth, now),
             agents: self.operations.agents(),
             steps: &*self.operations,
             now,
@@ -220,11 +210,7 @@ impl State {
             sessions: &mut self.sessions,
             shards: &self.shards,
             divergences: &self.divergences,
-            roles: Roles {
-                access: &self.access,
-                auth: &self.auth,
-                now,
-            },
+            roles: Roles::new(&self.access, &self.auth, now),
             now,
         }
     }
