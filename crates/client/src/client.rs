@@ -45,6 +45,32 @@ const WARNING_ROUNDS: usize = 8;
 
 type Call<'a> = erased::Call<'a, ApiClient, Duration, ApiError>;
 
+/// A method of [`ApiClient`] that sends a request `Q`, and is answered with a `T`.
+pub(crate) trait Method<'a, Q, T>:
+    Fn(&'a ApiClient, Q, Duration) -> Self::Sent + Copy + Send + Sync
+{
+    type Sent: Future<Output = Result<T, ApiError>> + Send;
+}
+
+impl<'a, Q, T, F, Fut> Method<'a, Q, T> for F
+where
+    F: Fn(&'a ApiClient, Q, Duration) -> Fut + Copy + Send + Sync,
+    Fut: Future<Output = Result<T, ApiError>> + Send,
+{
+    type Sent = Fut;
+}
+
+/// The call that sends a copy of `request` in each attempt.
+fn sending<'a, Q: Clone + Send + Sync + 'a, T: Send + 'static>(
+    method: impl for<'api> Method<'api, Q, T> + 'a,
+    request: Q,
+) -> Call<'a> {
+    erase(move |api, timeout| {
+        let request = request.clone();
+        async move { method(&api, request, timeout).await }
+    })
+}
+
 /// How to reach the cluster.
 #[derive(Clone)]
 pub struct ClientOptions {
@@ -114,11 +140,8 @@ impl Client {
         options: ClientOptions,
     ) -> Result<Self, Error> {
         let client = Self::lazy(endpoints, options)?;
-        client
-            .read("connect", |api, timeout| async move {
-                api.status(timeout).await
-            })
-            .await?;
+        let status = |api: ApiClient, timeout| async move { api.status(timeout).await };
+        client.read_with("connect", status).await?;
         Ok(client)
     }
 
@@ -312,7 +335,18 @@ impl Client {
     }
 
     /// Sends a read to one server after another until one answers.
-    pub(crate) async fn read<T: Send + 'static, Fut>(
+    pub(crate) async fn read<Q: Clone + Send + Sync, T: Send + 'static>(
+        &self,
+        what: &str,
+        method: impl for<'api> Method<'api, Q, T>,
+        request: Q,
+    ) -> Result<T, Error> {
+        let call = sending(method, request);
+        self.read_erased(what, call).await.map(restore)
+    }
+
+    /// Like [`read`](Self::read), for a call that is not one method with a request.
+    async fn read_with<T: Send + 'static, Fut>(
         &self,
         what: &str,
         call: impl Fn(ApiClient, Duration) -> Fut + Send + Sync,
@@ -333,19 +367,17 @@ impl Client {
 
     /// Sends a change to one server after another, under one request id, until it is decided. Its
     /// outcome stays unknown only if the deadline passes.
-    async fn change<T: Send + 'static, Fut>(
+    async fn change<Q: Clone + Send + Sync, T: Send + 'static>(
         &self,
         what: &str,
-        call: impl Fn(ApiClient, Mutation, Duration) -> Fut + Send + Sync,
-    ) -> Result<T, Error>
-    where
-        Fut: Future<Output = Result<T, ApiError>> + Send,
-    {
+        method: impl for<'api> Method<'api, Q, T>,
+        request: impl FnOnce(Mutation) -> Q,
+    ) -> Result<T, Error> {
         let mutation = Mutation {
             request_id: request_id(),
             contract: CONTRACT,
         };
-        let call = erase(move |api, timeout| call(api, mutation, timeout));
+        let call = sending(method, request(mutation));
         self.change_erased(what, call).await.map(restore)
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use quorate_types::{GroupName, Revision};
+use quorate_wire::ApiClient;
 use quorate_wire::api::{ApiError, ApiErrorKind, GroupState, ListGroups, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
@@ -231,10 +232,7 @@ impl Watcher {
             after: None,
             freshness: Default::default(),
         };
-        let listed = self.client.read("watch the groups", |api, timeout| {
-            let request = request.clone();
-            async move { api.list_groups(request, timeout).await }
-        });
+        let listed = (self.client).read("watch the groups", ApiClient::list_groups, request);
         // A failed login is `Invalid`.
         listed
             .await

@@ -7,7 +7,6 @@ use quorate_types::{
     ChangeNumber, FencingToken, GroupName, NodeName, OperationNumber, OperationOrder,
     OperationPlan, ReplicaId, Revision, SessionId, SessionKey, StepResult,
 };
-use quorate_wire::ProofKeys;
 use quorate_wire::api::{
     AbortTransfer, AccessChange, AccessList, AdmitNode, AgentView, ApiErrorKind, BATCH_MAX,
     ChangeAccess, ChangeList, ChangeMembers, Contract, CreateGroups, DecideChange, Decided,
@@ -15,10 +14,10 @@ use quorate_wire::api::{
     GroupPage, GroupSpec, ListAccess, ListChanges, ListGroups, ListKeys, ListOperations,
     MemberChange, Membership, Moving, NodeAdmission, NodeList, OfferSteps, OperationList,
     OperationStarted, ProveRecord, ProveTenure, ProvenRecord, ReadRecord, Rebalance, RecordPage,
-    RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation, SteerOperation,
-    StepOrders, Subject, TakeSteps, TransferGroup, TransferLeader, TransferMode, UpdateGroup,
-    Warning,
+    RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation, SteerOperation, Subject,
+    TransferGroup, TransferLeader, TransferMode, UpdateGroup, Warning,
 };
+use quorate_wire::{ApiClient, ProofKeys};
 
 use super::Client;
 use crate::error::Error;
@@ -44,14 +43,8 @@ impl Client {
             [(name, _)] => format!("create group {name:?}"),
             _ => format!("create {} groups", groups.len()),
         };
-        self.change(&what, |api, mutation, timeout| {
-            let request = CreateGroups {
-                mutation,
-                groups: groups.clone(),
-            };
-            async move { api.create_groups(request, timeout).await }
-        })
-        .await
+        let request = |mutation| CreateGroups { mutation, groups };
+        self.change(&what, ApiClient::create_groups, request).await
     }
 
     /// Creates the groups that do not exist yet, and leaves the others as they are.
@@ -97,19 +90,14 @@ impl Client {
         spec: GroupSpec,
         expected: Option<Revision>,
     ) -> Result<Done, Error> {
-        self.change(
-            &format!("update group {group:?}"),
-            |api, mutation, timeout| {
-                let request = UpdateGroup {
-                    mutation,
-                    group: group.clone(),
-                    spec: spec.clone(),
-                    expected,
-                };
-                async move { api.update_group(request, timeout).await }
-            },
-        )
-        .await
+        let what = format!("update group {group:?}");
+        let request = |mutation| UpdateGroup {
+            mutation,
+            group: group.clone(),
+            spec,
+            expected,
+        };
+        self.change(&what, ApiClient::update_group, request).await
     }
 
     /// Deletes a group. It disappears once its tenure has ended.
@@ -122,21 +110,13 @@ impl Client {
         group: &GroupName,
         expected: Option<Revision>,
     ) -> Result<Done, Error> {
-        self.change(
-            &format!("delete group {group:?}"),
-            |api, mutation, timeout| async move {
-                api.delete_group(
-                    DeleteGroup {
-                        mutation,
-                        group: group.clone(),
-                        expected,
-                    },
-                    timeout,
-                )
-                .await
-            },
-        )
-        .await
+        let what = format!("delete group {group:?}");
+        let request = |mutation| DeleteGroup {
+            mutation,
+            group: group.clone(),
+            expected,
+        };
+        self.change(&what, ApiClient::delete_group, request).await
     }
 
     /// Reads one group, linearizably.
@@ -156,20 +136,9 @@ impl Client {
         group: &GroupName,
         freshness: Freshness,
     ) -> Result<GroupDetail, Error> {
-        self.read(
-            &format!("read group {group:?}"),
-            |api, timeout| async move {
-                api.get_group(
-                    GetGroup {
-                        freshness,
-                        group: group.clone(),
-                    },
-                    timeout,
-                )
-                .await
-            },
-        )
-        .await
+        let (what, group) = (format!("read group {group:?}"), group.clone());
+        let request = GetGroup { freshness, group };
+        self.read(&what, ApiClient::get_group, request).await
     }
 
     /// Reads one page of groups, sorted by name.
@@ -177,11 +146,8 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn list_groups(&self, request: ListGroups) -> Result<GroupPage, Error> {
-        self.read("list groups", |api, timeout| {
-            let request = request.clone();
-            async move { api.list_groups(request, timeout).await }
-        })
-        .await
+        self.read("list groups", ApiClient::list_groups, request)
+            .await
     }
 
     /// Reads all groups with a name prefix, page by page. The revision is that of the first page.
@@ -201,13 +167,12 @@ impl Client {
                 stale_ok: false,
             };
             let after = all.groups.last().map(|group| group.state.name.clone());
-            let page = self
-                .list_groups(ListGroups {
-                    freshness,
-                    after,
-                    ..request.clone()
-                })
-                .await?;
+            let next = ListGroups {
+                freshness,
+                after,
+                ..request.clone()
+            };
+            let page = self.list_groups(next).await?;
             all.more = page.more && !page.groups.is_empty();
             all.groups.extend(page.groups);
         }
@@ -219,21 +184,10 @@ impl Client {
     /// # Errors
     /// `Invalid`: no such group. `Retry`: no server answered in time.
     pub async fn explain_group(&self, group: &GroupName) -> Result<Explanation, Error> {
-        let freshness = Freshness::default();
-        self.read(
-            &format!("explain group {group:?}"),
-            |api, timeout| async move {
-                api.explain_group(
-                    ExplainGroup {
-                        freshness,
-                        group: group.clone(),
-                    },
-                    timeout,
-                )
-                .await
-            },
-        )
-        .await
+        let what = format!("explain group {group:?}");
+        let (freshness, group) = (Freshness::default(), group.clone());
+        let request = ExplainGroup { freshness, group };
+        self.read(&what, ApiClient::explain_group, request).await
     }
 
     /// Moves a group's leadership. Returns once the move has begun, not when it is done.
@@ -247,19 +201,14 @@ impl Client {
         to: Option<&NodeName>,
         mode: TransferMode,
     ) -> Result<Done, Error> {
-        self.change(
-            &format!("transfer group {group:?}"),
-            |api, mutation, timeout| {
-                let request = TransferGroup {
-                    mutation,
-                    group: group.clone(),
-                    to: to.cloned(),
-                    mode,
-                };
-                async move { api.transfer_group(request, timeout).await }
-            },
-        )
-        .await
+        let what = format!("transfer group {group:?}");
+        let request = |mutation| TransferGroup {
+            mutation,
+            group: group.clone(),
+            to: to.cloned(),
+            mode,
+        };
+        self.change(&what, ApiClient::transfer_group, request).await
     }
 
     /// Calls off a pending handover.
@@ -267,20 +216,10 @@ impl Client {
     /// # Errors
     /// `Conflict`: there is none. `Invalid`: no such group. `Unknown`: it may have been applied.
     pub async fn abort_transfer(&self, group: &GroupName) -> Result<Done, Error> {
-        self.change(
-            &format!("abort the transfer of group {group:?}"),
-            |api, mutation, timeout| async move {
-                api.abort_transfer(
-                    AbortTransfer {
-                        mutation,
-                        group: group.clone(),
-                    },
-                    timeout,
-                )
-                .await
-            },
-        )
-        .await
+        let what = format!("abort the transfer of group {group:?}");
+        let group = group.clone();
+        let request = |mutation| AbortTransfer { mutation, group };
+        self.change(&what, ApiClient::abort_transfer, request).await
     }
 
     /// Evens out how many groups with the name prefix `prefix` each node leads, by at most
@@ -289,18 +228,13 @@ impl Client {
     /// # Errors
     /// `Unknown`: they may have begun. `Retry`: no server answered in time.
     pub async fn rebalance(&self, prefix: &str, moves_max: u32) -> Result<Moving, Error> {
-        self.change("rebalance", |api, mutation, timeout| async move {
-            api.rebalance(
-                Rebalance {
-                    mutation,
-                    prefix: prefix.to_owned(),
-                    moves_max,
-                },
-                timeout,
-            )
+        let request = |mutation| Rebalance {
+            mutation,
+            prefix: prefix.to_owned(),
+            moves_max,
+        };
+        self.change("rebalance", ApiClient::rebalance, request)
             .await
-        })
-        .await
     }
 
     /// Reads all nodes.
@@ -308,11 +242,8 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn list_nodes(&self) -> Result<NodeList, Error> {
-        self.read("list nodes", |api, timeout| {
-            let request = Freshness::default();
-            async move { api.list_nodes(request, timeout).await }
-        })
-        .await
+        self.read("list nodes", ApiClient::list_nodes, Freshness::default())
+            .await
     }
 
     /// Opens, cordons or drains a node.
@@ -329,21 +260,13 @@ impl Client {
             NodeAdmission::Cordoned => "cordon",
             _ => "admit",
         };
-        self.change(
-            &format!("{verb} node {node:?}"),
-            |api, mutation, timeout| async move {
-                api.admit_node(
-                    AdmitNode {
-                        mutation,
-                        node: node.clone(),
-                        admission,
-                    },
-                    timeout,
-                )
-                .await
-            },
-        )
-        .await
+        let what = format!("{verb} node {node:?}");
+        let request = |mutation| AdmitNode {
+            mutation,
+            node: node.clone(),
+            admission,
+        };
+        self.change(&what, ApiClient::admit_node, request).await
     }
 
     /// Ends another node's session. Its tenures are waited out.
@@ -351,14 +274,9 @@ impl Client {
     /// # Errors
     /// `SessionLost`: it is over already. `Unknown`: it may have been applied.
     pub async fn revoke_session(&self, session: SessionId) -> Result<Done, Error> {
-        self.change(
-            &format!("revoke session {session}"),
-            |api, mutation, timeout| {
-                let request = RevokeSession { mutation, session };
-                async move { api.revoke_session(request, timeout).await }
-            },
-        )
-        .await
+        let what = format!("revoke session {session}");
+        let request = |mutation| RevokeSession { mutation, session };
+        self.change(&what, ApiClient::revoke_session, request).await
     }
 
     /// Reads the status of any one server.
@@ -366,7 +284,7 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn status(&self) -> Result<ServerStatus, Error> {
-        self.read("read the status", |api, timeout| async move {
+        self.read_with("read the status", |api, timeout| async move {
             api.status(timeout).await
         })
         .await
@@ -378,7 +296,7 @@ impl Client {
     /// # Errors
     /// `Retry`: no such server answered in time.
     pub async fn current_status(&self) -> Result<ServerStatus, Error> {
-        self.read("read the status", |api, timeout| async move {
+        self.read_with("read the status", |api, timeout| async move {
             // Any linearizable read makes this server catch up, and this one is small. Servers of
             // feature level 1 lack the call, and answer `Invalid`.
             match api.list_keys(ListKeys::default(), timeout).await {
@@ -395,7 +313,7 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answers. `Invalid`: the server is older than 0.3.0.
     pub async fn warnings(&self) -> Result<Vec<Warning>, Error> {
-        self.read("read the warnings", |api, timeout| async move {
+        self.read_with("read the warnings", |api, timeout| async move {
             api.list_warnings(timeout).await
         })
         .await
@@ -428,11 +346,9 @@ impl Client {
     /// # Errors
     /// `Invalid`: that server cannot lead. `Unknown`: it may have begun.
     pub async fn transfer_leader(&self, to: Option<ReplicaId>) -> Result<(), Error> {
-        self.change("transfer the backbone's leadership", |api, _, timeout| {
-            let request = TransferLeader { to };
-            async move { api.transfer_leader(request, timeout).await }
-        })
-        .await
+        let what = "transfer the backbone's leadership";
+        let request = |_| TransferLeader { to };
+        self.change(what, ApiClient::transfer_leader, request).await
     }
 
     /// Changes the membership, or with `dry_run` only says what the change would lead to. Returns
@@ -448,19 +364,13 @@ impl Client {
     ) -> Result<Membership, Error> {
         const WHAT: &str = "change the membership";
         let request = ChangeMembers { change, dry_run };
-        if dry_run {
-            return self
-                .read(WHAT, |api, timeout| {
-                    let request = request.clone();
-                    async move { api.change_members(request, timeout).await }
-                })
-                .await;
+        match dry_run {
+            true => self.read(WHAT, ApiClient::change_members, request).await,
+            false => {
+                self.change(WHAT, ApiClient::change_members, |_| request)
+                    .await
+            }
         }
-        self.change(WHAT, |api, _, timeout| {
-            let request = request.clone();
-            async move { api.change_members(request, timeout).await }
-        })
-        .await
     }
 
     /// Gives or takes a role, turns access control on or off, or changes how the audit log is kept.
@@ -475,14 +385,8 @@ impl Client {
             | AccessChange::KeepRecord { .. } => "change how the audit log is kept",
             _ => "change who may do what",
         };
-        self.change(what, |api, mutation, timeout| {
-            let change = change.clone();
-            async move {
-                api.change_access(ChangeAccess { mutation, change }, timeout)
-                    .await
-            }
-        })
-        .await
+        let request = |mutation| ChangeAccess { mutation, change };
+        self.change(what, ApiClient::change_access, request).await
     }
 
     /// Starts an operation. It goes on by itself, whatever becomes of the caller.
@@ -491,14 +395,9 @@ impl Client {
     /// `Invalid`: the plan is out of bounds. `Denied`: the caller is no operator. `Unknown`: it may
     /// have been started.
     pub async fn start_operation(&self, plan: OperationPlan) -> Result<OperationStarted, Error> {
-        self.change("start an operation", |api, mutation, timeout| {
-            let plan = plan.clone();
-            async move {
-                api.start_operation(StartOperation { mutation, plan }, timeout)
-                    .await
-            }
-        })
-        .await
+        let request = |mutation| StartOperation { mutation, plan };
+        self.change("start an operation", ApiClient::start_operation, request)
+            .await
     }
 
     /// Reads the operations that are remembered, and the agents. With a number, only that one, with
@@ -510,12 +409,10 @@ impl Client {
         &self,
         number: Option<OperationNumber>,
     ) -> Result<OperationList, Error> {
-        self.read("list operations", |api, timeout| async move {
-            let freshness = Freshness::default();
-            api.list_operations(ListOperations { freshness, number }, timeout)
-                .await
-        })
-        .await
+        let freshness = Freshness::default();
+        let request = ListOperations { freshness, number };
+        self.read("list operations", ApiClient::list_operations, request)
+            .await
     }
 
     /// Pauses, resumes or aborts an operation, or changes what becomes of its steps.
@@ -529,15 +426,13 @@ impl Client {
         order: OperationOrder,
     ) -> Result<Done, Error> {
         let what = format!("steer operation {number}");
-        self.change(&what, |api, mutation, timeout| async move {
-            let request = SteerOperation {
-                mutation,
-                number,
-                order,
-            };
-            api.steer_operation(request, timeout).await
-        })
-        .await
+        let request = |mutation| SteerOperation {
+            mutation,
+            number,
+            order,
+        };
+        self.change(&what, ApiClient::steer_operation, request)
+            .await
     }
 
     pub(crate) async fn offer_steps(
@@ -546,26 +441,12 @@ impl Client {
         agent: AgentView,
     ) -> Result<Done, Error> {
         let what = format!("offer to work on node {:?}", agent.node);
-        self.change(&what, |api, mutation, timeout| {
-            let request = OfferSteps {
-                mutation,
-                session,
-                agent: agent.clone(),
-            };
-            async move { api.offer_steps(request, timeout).await }
-        })
-        .await
-    }
-
-    pub(crate) async fn take_steps(
-        &self,
-        session: SessionKey,
-        known: Revision,
-    ) -> Result<StepOrders, Error> {
-        self.read("take steps", |api, timeout| async move {
-            api.take_steps(TakeSteps { session, known }, timeout).await
-        })
-        .await
+        let request = |mutation| OfferSteps {
+            mutation,
+            session,
+            agent,
+        };
+        self.change(&what, ApiClient::offer_steps, request).await
     }
 
     pub(crate) async fn report_step(
@@ -575,18 +456,15 @@ impl Client {
         result: StepResult,
     ) -> Result<Done, Error> {
         let what = format!("report step {step} of operation {operation}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = ReportStep {
-                mutation,
-                session,
-                operation,
-                step,
-                attempt,
-                result: result.clone(),
-            };
-            async move { api.report_step(request, timeout).await }
-        })
-        .await
+        let request = |mutation| ReportStep {
+            mutation,
+            session,
+            operation,
+            step,
+            attempt,
+            result,
+        };
+        self.change(&what, ApiClient::report_step, request).await
     }
 
     /// Reads all users' roles.
@@ -594,10 +472,8 @@ impl Client {
     /// # Errors
     /// `Denied`: the caller is no administrator. `Retry`: no server answered in time.
     pub async fn list_access(&self) -> Result<AccessList, Error> {
-        self.read("list who may do what", |api, timeout| async move {
-            api.list_access(ListAccess::default(), timeout).await
-        })
-        .await
+        let (what, request) = ("list who may do what", ListAccess::default());
+        self.read(what, ApiClient::list_access, request).await
     }
 
     /// A proof that a node leads a group, which others verify with [`proof_keys`](Self::proof_keys)
@@ -616,14 +492,9 @@ impl Client {
         token: Option<FencingToken>,
     ) -> Result<String, Error> {
         let what = format!("prove who leads group {group:?}");
-        let proof = self.read(&what, |api, timeout| {
-            let request = ProveTenure {
-                group: group.clone(),
-                token,
-            };
-            async move { api.prove_tenure(request, timeout).await }
-        });
-        Ok(proof.await?.0)
+        let group = group.clone();
+        let request = ProveTenure { group, token };
+        Ok(self.read(&what, ApiClient::prove_tenure, request).await?.0)
     }
 
     /// The keys that verify the cluster's proofs. They change when a server is added or replaced.
@@ -631,10 +502,8 @@ impl Client {
     /// # Errors
     /// `Denied`: the caller has no role. `Retry`: no server answered in time.
     pub async fn proof_keys(&self) -> Result<ProofKeys, Error> {
-        self.read("read the servers' keys", |api, timeout| async move {
-            api.list_keys(ListKeys::default(), timeout).await
-        })
-        .await
+        let (what, request) = ("read the servers' keys", ListKeys::default());
+        self.read(what, ApiClient::list_keys, request).await
     }
 
     /// Reads all keys that the servers have had, to verify checkpoints of the audit log.
@@ -642,10 +511,8 @@ impl Client {
     /// # Errors
     /// `Invalid`: the server is older than 0.3.0.
     pub async fn key_history(&self) -> Result<quorate_wire::api::KeyHistory, Error> {
-        self.read("read the history of keys", |api, timeout| async move {
-            api.list_key_history(ListKeys::default(), timeout).await
-        })
-        .await
+        let (what, request) = ("read the history of keys", ListKeys::default());
+        self.read(what, ApiClient::list_key_history, request).await
     }
 
     /// Reads items of the record of who led what, when and why, from a number on.
@@ -664,11 +531,8 @@ impl Client {
             items_max,
             about: about.cloned(),
         };
-        self.read("read the audit log", |api, timeout| {
-            let request = request.clone();
-            async move { api.read_record(request, timeout).await }
-        })
-        .await
+        self.read("read the audit log", ApiClient::read_record, request)
+            .await
     }
 
     /// Proves that an item is in the record, or that the record continues an earlier one.
@@ -681,10 +545,8 @@ impl Client {
             freshness: Freshness::default(),
             what,
         };
-        self.read("prove the audit log", |api, timeout| async move {
-            api.prove_record(request, timeout).await
-        })
-        .await
+        self.read("prove the audit log", ApiClient::prove_record, request)
+            .await
     }
 
     /// Reads the changes that wait for approvals, and those that were overridden.
@@ -692,11 +554,9 @@ impl Client {
     /// # Errors
     /// `Denied`: the caller has no role. `Retry`: no server answered in time.
     pub async fn list_changes(&self) -> Result<ChangeList, Error> {
-        self.read(
-            "list changes that wait for approvals",
-            |api, timeout| async move { api.list_changes(ListChanges::default(), timeout).await },
-        )
-        .await
+        let what = "list changes that wait for approvals";
+        self.read(what, ApiClient::list_changes, ListChanges::default())
+            .await
     }
 
     /// Approves, rejects or overrides a change that waits for approvals.
@@ -711,15 +571,12 @@ impl Client {
         decision: Decision,
     ) -> Result<Decided, Error> {
         let what = format!("decide about change {number}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = DecideChange {
-                mutation,
-                number,
-                decision: decision.clone(),
-            };
-            async move { api.decide_change(request, timeout).await }
-        })
-        .await
+        let request = |mutation| DecideChange {
+            mutation,
+            number,
+            decision,
+        };
+        self.change(&what, ApiClient::decide_change, request).await
     }
 
     /// Reads the table of lifecycle transitions.
@@ -727,7 +584,7 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn contract(&self) -> Result<Contract, Error> {
-        self.read("read the contract", |api, timeout| async move {
+        self.read_with("read the contract", |api, timeout| async move {
             api.contract(timeout).await
         })
         .await

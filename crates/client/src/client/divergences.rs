@@ -1,6 +1,7 @@
 //! Calls around divergences.
 
 use quorate_types::{Divergence, DivergenceOrder, NodeName, TailReport};
+use quorate_wire::ApiClient;
 use quorate_wire::api::{Done, Freshness, ListDivergences, ReportTail, SteerDivergence};
 
 use super::Client;
@@ -12,10 +13,8 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn divergences(&self, node: Option<&NodeName>) -> Result<Vec<Divergence>, Error> {
-        let list = self.read("list the divergences", |api, timeout| {
-            let request = ListDivergences::new(Freshness::default(), node.cloned());
-            async move { api.list_divergences(request, timeout).await }
-        });
+        let request = ListDivergences::new(Freshness::default(), node.cloned());
+        let list = self.read("list the divergences", ApiClient::list_divergences, request);
         Ok(list.await?.divergences)
     }
 
@@ -31,21 +30,15 @@ impl Client {
         order: DivergenceOrder,
     ) -> Result<Done, Error> {
         let (id, shard) = (divergence.id, &divergence.tail.shard.name);
-        self.change(
-            &format!("decide divergence {id}"),
-            |api, mutation, timeout| {
-                let request = SteerDivergence::new(mutation, id, shard.clone(), order);
-                async move { api.steer_divergence(request, timeout).await }
-            },
-        )
-        .await
+        let what = format!("decide divergence {id}");
+        let request = |mutation| SteerDivergence::new(mutation, id, shard.clone(), order);
+        self.change(&what, ApiClient::steer_divergence, request)
+            .await
     }
 
     pub(crate) async fn report_tail(&self, tail: &TailReport) -> Result<Done, Error> {
-        self.change("report a divergence", |api, mutation, timeout| {
-            let request = ReportTail::new(mutation, tail.clone());
-            async move { api.report_tail(request, timeout).await }
-        })
-        .await
+        let request = |mutation| ReportTail::new(mutation, tail.clone());
+        self.change("report a divergence", ApiClient::report_tail, request)
+            .await
     }
 }

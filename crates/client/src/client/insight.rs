@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_wire::ApiClient;
 use quorate_wire::api::{GetHistory, HistoryDocument, ReportLag};
 
 use super::Client;
@@ -14,10 +15,8 @@ impl Client {
     /// `Denied`: it takes the role `viewer` for the whole cluster. `Invalid`: the server is older
     /// than 0.3.0.
     pub async fn history(&self, since_ms: u64) -> Result<HistoryDocument, Error> {
-        self.read("read the history", |api, timeout| async move {
-            api.get_history(GetHistory::new(since_ms), timeout).await
-        })
-        .await
+        let (what, request) = ("read the history", GetHistory::new(since_ms));
+        self.read(what, ApiClient::get_history, request).await
     }
 
     /// Shows a database's replicas in the console of each server that answers within `timeout`.

@@ -4,6 +4,7 @@ use quorate_types::{
     FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing, OperationPlan,
     Revision, SessionKey, StepOutcome, StepReport, StepResult,
 };
+use quorate_wire::ApiClient;
 use quorate_wire::api::{
     AgentOrder, AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode,
     ForgetAgent, Freshness, ListOperations, ListSetAgents, OfferAgent, OperationDetails,
@@ -32,10 +33,12 @@ impl Client {
         plan: OperationPlan,
         pacing: OperationPacing,
     ) -> Result<OperationStarted, Error> {
-        self.change("start an operation", |api, mutation, timeout| {
-            let request = StartPacedOperation::new(mutation, plan.clone(), pacing.clone());
-            async move { api.start_paced_operation(request, timeout).await }
-        })
+        let request = |mutation| StartPacedOperation::new(mutation, plan, pacing);
+        self.change(
+            "start an operation",
+            ApiClient::start_paced_operation,
+            request,
+        )
         .await
     }
 
@@ -48,11 +51,9 @@ impl Client {
         &self,
         number: Option<OperationNumber>,
     ) -> Result<OperationDetails, Error> {
-        let described = self.read("list operations", |api, timeout| async move {
-            let freshness = Freshness::default();
-            api.describe_operations(ListOperations { freshness, number }, timeout)
-                .await
-        });
+        let freshness = Freshness::default();
+        let request = ListOperations { freshness, number };
+        let described = self.read("list operations", ApiClient::describe_operations, request);
         match described.await {
             Err(error) if may_be_too_new(&error) => Ok(self.list_operations(number).await?.into()),
             described => described,
@@ -64,14 +65,10 @@ impl Client {
     /// # Errors
     /// `Invalid`: there is no such operation, or it is over. `Unknown`: it may have been applied.
     pub async fn cancel_operation(&self, number: OperationNumber) -> Result<Done, Error> {
-        self.change(
-            &format!("cancel operation {number}"),
-            |api, mutation, timeout| async move {
-                api.cancel_operation(CancelOperation::new(mutation, number), timeout)
-                    .await
-            },
-        )
-        .await
+        let what = format!("cancel operation {number}");
+        let request = |mutation| CancelOperation::new(mutation, number);
+        self.change(&what, ApiClient::cancel_operation, request)
+            .await
     }
 
     /// Leaves out a node's steps, and takes the node out of the operation's budget.
@@ -84,11 +81,8 @@ impl Client {
         node: &NodeName,
     ) -> Result<Done, Error> {
         let what = format!("exclude node {node:?} from operation {number}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = ExcludeNode::new(mutation, number, node.clone());
-            async move { api.exclude_node(request, timeout).await }
-        })
-        .await
+        let request = |mutation| ExcludeNode::new(mutation, number, node.clone());
+        self.change(&what, ApiClient::exclude_node, request).await
     }
 
     /// Forgets an agent that is gone for good. Of a present one, forgets that its node had a
@@ -97,14 +91,9 @@ impl Client {
     /// # Errors
     /// `Invalid`: no such agent is known. `Unknown`: it may have been applied.
     pub async fn forget_agent(&self, node: &NodeName) -> Result<Done, Error> {
-        self.change(
-            &format!("forget the agent of {node:?}"),
-            |api, mutation, timeout| {
-                let request = ForgetAgent::new(mutation, node.clone());
-                async move { api.forget_agent(request, timeout).await }
-            },
-        )
-        .await
+        let what = format!("forget the agent of {node:?}");
+        let request = |mutation| ForgetAgent::new(mutation, node.clone());
+        self.change(&what, ApiClient::forget_agent, request).await
     }
 
     /// The agents of a managed database. Unlike the list of all agents, it takes only the right to
@@ -113,11 +102,8 @@ impl Client {
     /// # Errors
     /// `PermissionDenied`: the caller may not view the set.
     pub async fn list_set_agents(&self, set: &GroupName) -> Result<SetAgents, Error> {
-        self.read("list the agents of a set", |api, timeout| async move {
-            api.list_set_agents(ListSetAgents::new(set.clone()), timeout)
-                .await
-        })
-        .await
+        let (what, request) = ("list the agents of a set", ListSetAgents::new(set.clone()));
+        self.read(what, ApiClient::list_set_agents, request).await
     }
 
     pub(crate) async fn offer_agent(
@@ -129,18 +115,10 @@ impl Client {
         seq: u64,
     ) -> Result<Done, Error> {
         let what = format!("offer to work on node {:?}", agent.node);
-        self.change(&what, |api, mutation, timeout| {
-            let request = OfferAgent::new(
-                mutation,
-                session,
-                agent.clone(),
-                health.clone(),
-                service_start,
-                seq,
-            );
-            async move { api.offer_agent(request, timeout).await }
-        })
-        .await
+        let (agent, health) = (agent.clone(), health.clone());
+        let request =
+            |mutation| OfferAgent::new(mutation, session, agent, health, service_start, seq);
+        self.change(&what, ApiClient::offer_agent, request).await
     }
 
     pub(crate) async fn take_orders(
@@ -148,12 +126,10 @@ impl Client {
         session: SessionKey,
         known: Revision,
     ) -> Result<AgentOrders, Error> {
-        let taken = self.read("take steps", |api, timeout| async move {
-            api.take_orders(TakeSteps { session, known }, timeout).await
-        });
-        match taken.await {
+        let (what, request) = ("take steps", || TakeSteps { session, known });
+        match self.read(what, ApiClient::take_orders, request()).await {
             Err(error) if may_be_too_new(&error) => {
-                let taken = self.take_steps(session, known).await?;
+                let taken = self.read(what, ApiClient::take_steps, request()).await?;
                 let orders = (taken.orders.into_iter())
                     .map(|it| AgentOrder::new(it, FencingToken::ZERO, false));
                 Ok(AgentOrders::new(
@@ -174,11 +150,9 @@ impl Client {
     ) -> Result<Done, Error> {
         let (number, step, attempt) = order;
         let what = format!("report step {step} of operation {number}");
-        let ended = self.change(&what, |api, mutation, timeout| {
-            let request = EndStep::new(mutation, session, number, step, attempt, report.clone());
-            async move { api.end_step(request, timeout).await }
-        });
-        match ended.await {
+        let request =
+            |mutation| EndStep::new(mutation, session, number, step, attempt, report.clone());
+        match self.change(&what, ApiClient::end_step, request).await {
             Err(error) if may_be_too_new(&error) => {
                 let result = match &report.outcome {
                     StepOutcome::Done => StepResult::Done,

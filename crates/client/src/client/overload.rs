@@ -1,6 +1,7 @@
 //! Calls around overload.
 
 use quorate_types::{ClusterMode, Principal};
+use quorate_wire::ApiClient;
 use quorate_wire::api::{Done, Freshness, GetOverload, LimitRate, OverloadView, PinMode};
 
 use super::Client;
@@ -12,11 +13,8 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn overload(&self) -> Result<OverloadView, Error> {
-        self.read("read the mode", |api, timeout| {
-            let request = GetOverload::new(Freshness::default());
-            async move { api.get_overload(request, timeout).await }
-        })
-        .await
+        let (what, request) = ("read the mode", GetOverload::new(Freshness::default()));
+        self.read(what, ApiClient::get_overload, request).await
     }
 
     /// Fixes the mode. With `None` it follows the load again.
@@ -24,11 +22,9 @@ impl Client {
     /// # Errors
     /// `Denied`: the caller is no operator of the whole cluster.
     pub async fn pin_mode(&self, mode: Option<ClusterMode>) -> Result<Done, Error> {
-        self.change("pin the mode", |api, mutation, timeout| {
-            let request = PinMode::new(mutation, mode);
-            async move { api.pin_mode(request, timeout).await }
-        })
-        .await
+        let request = |mutation| PinMode::new(mutation, mode);
+        self.change("pin the mode", ApiClient::pin_mode, request)
+            .await
     }
 
     /// Limits the requests a second that each server accepts from a user. 0 removes the limit.
@@ -37,10 +33,7 @@ impl Client {
     /// `Denied`: the caller is no administrator. `Invalid`: too many users have a limit.
     pub async fn limit_rate(&self, user: &Principal, per_second: u32) -> Result<Done, Error> {
         let what = format!("set the rate limit of {user:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = LimitRate::new(mutation, user.clone(), per_second);
-            async move { api.limit_rate(request, timeout).await }
-        })
-        .await
+        let request = |mutation| LimitRate::new(mutation, user.clone(), per_second);
+        self.change(&what, ApiClient::limit_rate, request).await
     }
 }

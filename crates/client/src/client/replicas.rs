@@ -1,6 +1,7 @@
 //! Calls around replica sets.
 
 use quorate_types::{GroupName, NodeName, ReplicaReport, Revision, SessionKey};
+use quorate_wire::ApiClient;
 use quorate_wire::api::{
     AcceptLoss, BlockedList, Done, Freshness, HostReplicas, ListBlocked, Moving, PageShards,
     ReleaseName, ReportReplicas, RequestDone, ResizeSet, SetHealth, ShardPage,
@@ -17,11 +18,9 @@ impl Client {
     /// # Errors
     /// `Invalid`: there is no such group or set. `Retry`: no server answered in time.
     pub async fn blocked_groups(&self, name: &GroupName) -> Result<BlockedList, Error> {
-        self.read("list blocked groups", |api, timeout| {
-            let request = ListBlocked::new(Freshness::default(), name.clone());
-            async move { api.list_blocked(request, timeout).await }
-        })
-        .await
+        let request = ListBlocked::new(Freshness::default(), name.clone());
+        self.read("list blocked groups", ApiClient::list_blocked, request)
+            .await
     }
 
     /// Elects the contender with the newest remaining data in each blocked group. **Acknowledged
@@ -32,11 +31,8 @@ impl Client {
     /// a forced transfer, or approvals. `Unknown`: it may have been applied.
     pub async fn accept_loss(&self, name: &GroupName, seen: Revision) -> Result<Moving, Error> {
         let what = format!("accept the loss in {name:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = AcceptLoss::new(mutation, name.clone(), seen);
-            async move { api.accept_loss(request, timeout).await }
-        })
-        .await
+        let request = |mutation| AcceptLoss::new(mutation, name.clone(), seen);
+        self.change(&what, ApiClient::accept_loss, request).await
     }
 
     /// Adds a named node to a set with one shard, or removes it, so that the set has `replicas`.
@@ -51,11 +47,9 @@ impl Client {
         is_added: bool,
         replicas: u32,
     ) -> Result<Done, Error> {
-        self.change(&format!("resize {set:?}"), |api, mutation, timeout| {
-            let request = ResizeSet::new(mutation, set.clone(), node.clone(), is_added, replicas);
-            async move { api.resize_set(request, timeout).await }
-        })
-        .await
+        let (what, set, node) = (format!("resize {set:?}"), set.clone(), node.clone());
+        let request = |mutation| ResizeSet::new(mutation, set, node, is_added, replicas);
+        self.change(&what, ApiClient::resize_set, request).await
     }
 
     /// Frees the name of a node and of its agent, so that another user can take it.
@@ -64,11 +58,8 @@ impl Client {
     /// `Invalid`: nobody owns it. `Denied`: the caller is no administrator.
     pub async fn release_name(&self, node: &NodeName) -> Result<Done, Error> {
         let what = format!("release the name {node:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = ReleaseName::new(mutation, node.clone());
-            async move { api.release_name(request, timeout).await }
-        })
-        .await
+        let request = |mutation| ReleaseName::new(mutation, node.clone());
+        self.change(&what, ApiClient::release_name, request).await
     }
 
     /// How many shards of each set are without a leader, short of replicas, or stuck.
@@ -88,21 +79,16 @@ impl Client {
     }
 
     async fn page(&self, set: Option<&GroupName>, from_slot: u32) -> Result<ShardPage, Error> {
-        self.read("list shards", |api, timeout| {
-            let request = PageShards::new(Freshness::default(), set.cloned(), from_slot);
-            async move { api.page_shards(request, timeout).await }
-        })
-        .await
+        let request = PageShards::new(Freshness::default(), set.cloned(), from_slot);
+        self.read("list shards", ApiClient::page_shards, request)
+            .await
     }
 
     // These two are harmless to repeat, so they are retried like reads.
     pub(crate) async fn host_replicas(&self, request: &HostReplicas) -> Result<Done, Error> {
         let what = format!("host shards of {:?}", request.set);
-        self.read(&what, |api, timeout| {
-            let request = request.clone();
-            async move { api.host_replicas(request, timeout).await }
-        })
-        .await
+        self.read(&what, ApiClient::host_replicas, request.clone())
+            .await
     }
 
     pub(crate) async fn report_replicas(
@@ -110,10 +96,8 @@ impl Client {
         session: SessionKey,
         reports: &[ReplicaReport],
     ) -> Result<RequestDone, Error> {
-        self.read("report about shards", |api, timeout| {
-            let request = ReportReplicas::new(session, reports.to_vec());
-            async move { api.report_replicas(request, timeout).await }
-        })
-        .await
+        let request = ReportReplicas::new(session, reports.to_vec());
+        self.read("report about shards", ApiClient::report_replicas, request)
+            .await
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_types::{GroupName, Revision, SessionKey, ShardOrder, ShardSpec};
+use quorate_wire::ApiClient;
 use quorate_wire::api::{
     CreateShards, Done, FinishMerge, HostShards, ListShards, ShardList, ShardNews, ShardView,
     SteerShards, TakeShards,
@@ -24,16 +25,13 @@ impl Client {
         spec: ShardSpec,
     ) -> Result<Done, Error> {
         let what = format!("create {count} shards {set:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = CreateShards {
-                mutation,
-                set: set.clone(),
-                count,
-                spec: spec.clone(),
-            };
-            async move { api.create_shards(request, timeout).await }
-        })
-        .await
+        let request = |mutation| CreateShards {
+            mutation,
+            set: set.clone(),
+            count,
+            spec,
+        };
+        self.change(&what, ApiClient::create_shards, request).await
     }
 
     /// Reads the sets and the nodes that host shards; with a set, also its shards. A large set is
@@ -43,8 +41,11 @@ impl Client {
     /// `Retry`: no server answered in time.
     pub async fn list_shards(&self, set: Option<&GroupName>) -> Result<ShardList, Error> {
         let at_once = |set: Option<&GroupName>| {
-            let set = set.cloned();
-            self.ask_for_shards("list shards", move |request| request.set.clone_from(&set))
+            let request = ListShards {
+                set: set.cloned(),
+                ..ListShards::default()
+            };
+            self.read("list shards", ApiClient::list_shards, request)
         };
         let Some(set) = set else {
             return at_once(None).await;
@@ -75,10 +76,12 @@ impl Client {
     /// # Errors
     /// Those of [`steer_shards`](Self::steer_shards).
     pub async fn preview_shards(&self, order: &ShardOrder) -> Result<ShardList, Error> {
-        self.ask_for_shards("steer shards", |request| {
-            request.preview = Some(order.clone());
-        })
-        .await
+        let request = ListShards {
+            preview: Some(order.clone()),
+            ..ListShards::default()
+        };
+        self.read("steer shards", ApiClient::list_shards, request)
+            .await
     }
 
     /// Reads one shard; none if there is no such shard.
@@ -86,23 +89,12 @@ impl Client {
     /// # Errors
     /// `Retry`: no server answered in time.
     pub async fn get_shard(&self, shard: &GroupName) -> Result<Option<ShardView>, Error> {
-        let list = self.ask_for_shards("get a shard", |request| {
-            request.shard = Some(shard.clone());
-        });
+        let request = ListShards {
+            shard: Some(shard.clone()),
+            ..ListShards::default()
+        };
+        let list = self.read("get a shard", ApiClient::list_shards, request);
         Ok(list.await?.shards.into_iter().next())
-    }
-
-    async fn ask_for_shards(
-        &self,
-        what: &str,
-        for_what: impl Fn(&mut ListShards) + Sync,
-    ) -> Result<ShardList, Error> {
-        self.read(what, |api, timeout| {
-            let mut request = ListShards::default();
-            for_what(&mut request);
-            async move { api.list_shards(request, timeout).await }
-        })
-        .await
     }
 
     /// Moves, splits, merges or deletes shards.
@@ -111,14 +103,9 @@ impl Client {
     /// `Invalid`: there is no such shard, set or node. `Conflict`: it is not possible now. `Unknown`:
     /// it may have been applied.
     pub async fn steer_shards(&self, order: ShardOrder) -> Result<Done, Error> {
-        self.change("change shards", |api, mutation, timeout| {
-            let request = SteerShards {
-                mutation,
-                order: order.clone(),
-            };
-            async move { api.steer_shards(request, timeout).await }
-        })
-        .await
+        let request = |mutation| SteerShards { mutation, order };
+        self.change("change shards", ApiClient::steer_shards, request)
+            .await
     }
 
     pub(crate) async fn host_shards(
@@ -128,16 +115,13 @@ impl Client {
         loads: &BTreeMap<GroupName, u32>,
     ) -> Result<Done, Error> {
         let what = format!("host shards of {set:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = HostShards {
-                mutation,
-                session,
-                set: set.clone(),
-                loads: loads.clone(),
-            };
-            async move { api.host_shards(request, timeout).await }
-        })
-        .await
+        let request = |mutation| HostShards {
+            mutation,
+            session,
+            set: set.clone(),
+            loads: loads.clone(),
+        };
+        self.change(&what, ApiClient::host_shards, request).await
     }
 
     pub(crate) async fn take_shards(
@@ -145,11 +129,8 @@ impl Client {
         session: SessionKey,
         known: Revision,
     ) -> Result<ShardNews, Error> {
-        self.read("take shards", |api, timeout| async move {
-            api.take_shards(TakeShards { session, known }, timeout)
-                .await
-        })
-        .await
+        let (what, request) = ("take shards", TakeShards { session, known });
+        self.read(what, ApiClient::take_shards, request).await
     }
 
     pub(crate) async fn finish_merge(
@@ -158,14 +139,11 @@ impl Client {
         shard: &GroupName,
     ) -> Result<Done, Error> {
         let what = format!("finish the merge of shard {shard:?}");
-        self.change(&what, |api, mutation, timeout| {
-            let request = FinishMerge {
-                mutation,
-                session,
-                shard: shard.clone(),
-            };
-            async move { api.finish_merge(request, timeout).await }
-        })
-        .await
+        let request = |mutation| FinishMerge {
+            mutation,
+            session,
+            shard: shard.clone(),
+        };
+        self.change(&what, ApiClient::finish_merge, request).await
     }
 }
