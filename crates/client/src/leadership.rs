@@ -198,14 +198,10 @@ impl Future for Reported {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let decided = std::task::ready!(Pin::new(&mut self.decided).poll(context));
         let over = || {
-            let what = format!(
-                "report about tenure {} of group {:?}",
-                self.tenure.number, self.tenure.group
-            );
-            Error::new(
-                ErrorKind::SessionLost,
-                format!("{what}: the session is over"),
-            )
+            let TenureId { number, group, .. } = &self.tenure;
+            let what =
+                format!("report about tenure {number} of group {group:?}: the session is over");
+            Error::new(ErrorKind::SessionLost, what)
         };
         let result = decided.unwrap_or_else(|_| Err(over()));
         Poll::Ready(match result {

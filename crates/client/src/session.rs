@@ -86,7 +86,6 @@ pub struct Session {
     opened: Opened,
     shared: Arc<Shared>,
     work: mpsc::UnboundedSender<Work>,
-    close_timeout: Duration,
     pub(crate) is_node: bool,
 }
 
@@ -174,7 +173,6 @@ impl Client {
             opened,
             shared: shared.clone(),
             work,
-            close_timeout: self.options().timeout,
             is_node,
         };
         Ok((session, SessionEvents { events, shared }))
@@ -306,23 +304,18 @@ impl Session {
                 groups: groups.to_vec(),
                 waiter,
             })?;
-            let decided = self.decided("withdraw", decided);
-            match tokio::time::timeout(self.close_timeout, decided).await {
-                // A group that is gone needs no withdrawal.
-                Ok(decided) => {
-                    drop(decided?);
-                    let mut standing = self.shared.standing();
-                    for group in groups {
-                        standing.swap_remove(group);
-                    }
-                }
-                Err(_) => {
-                    let what = format!(
-                        "withdraw: no server confirmed it within {:?}; still trying",
-                        self.close_timeout
-                    );
-                    return Err(Error::new(ErrorKind::Unknown, what));
-                }
+            let timeout = self.client().options().timeout;
+            let decided = tokio::time::timeout(timeout, self.decided("withdraw", decided)).await;
+            let Ok(decided) = decided else {
+                let what =
+                    format!("withdraw: no server confirmed it within {timeout:?}; still trying");
+                return Err(Error::new(ErrorKind::Unknown, what));
+            };
+            // A group that is gone needs no withdrawal.
+            drop(decided?);
+            let mut standing = self.shared.standing();
+            for group in groups {
+                standing.swap_remove(group);
             }
         }
         Ok(())
@@ -439,37 +432,23 @@ impl Session {
     pub async fn close(self) -> Result<(), Error> {
         self.shared.close();
         let (waiter, closed) = oneshot::channel();
-        if self
-            .push(Work::Close {
-                waiter: Some(waiter),
-            })
-            .is_err()
-        {
+        let waiter = Some(waiter);
+        if self.push(Work::Close { waiter }).is_err() {
             return Ok(());
         }
-        match tokio::time::timeout(self.close_timeout, closed).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) | Err(_) => {
-                let what = format!(
-                    "close session {}: no server confirmed it",
-                    self.opened.session.id
-                );
-                Err(Error::new(
-                    ErrorKind::Unknown,
-                    format!("{what}; it ends after {:?} at the latest", self.opened.ttl),
-                ))
-            }
+        if let Ok(Ok(())) = tokio::time::timeout(self.client().options().timeout, closed).await {
+            return Ok(());
         }
+        let (session, ttl) = (self.key().id, self.ttl());
+        let what = format!(
+            "close session {session}: no server confirmed it; it ends after {ttl:?} at the latest"
+        );
+        Err(Error::new(ErrorKind::Unknown, what))
     }
 
     fn push(&self, work: Work) -> Result<(), Error> {
-        let over = |_| {
-            Error::new(
-                ErrorKind::SessionLost,
-                format!("session {} is over", self.opened.session.id),
-            )
-        };
-        self.work.send(work).map_err(over)
+        let over = || format!("session {} is over", self.key().id);
+        (self.work.send(work)).map_err(|_| Error::new(ErrorKind::SessionLost, over()))
     }
 
     async fn decided(
@@ -477,14 +456,10 @@ impl Session {
         what: &str,
         decided: oneshot::Receiver<Result<Refused, Error>>,
     ) -> Result<Refused, Error> {
-        let over = || {
-            let session = self.opened.session.id;
-            Err(Error::new(
-                ErrorKind::SessionLost,
-                format!("{what}: session {session} is over"),
-            ))
-        };
-        decided.await.unwrap_or_else(|_| over())
+        decided.await.unwrap_or_else(|_| {
+            let what = format!("{what}: session {} is over", self.key().id);
+            Err(Error::new(ErrorKind::SessionLost, what))
+        })
     }
 }
 

@@ -202,15 +202,11 @@ impl Watcher {
                 drop(self.events.send(Err(denied)).await);
                 return;
             }
-            if (self.told || is_refused)
-                && self
-                    .tell(WatchEvent::Resync {
-                        reason: error.to_string(),
-                    })
-                    .await
-                    .is_err()
-            {
-                return;
+            if self.told || is_refused {
+                let reason = error.to_string();
+                if self.tell(WatchEvent::Resync { reason }).await.is_err() {
+                    return;
+                }
             }
             self.told = false;
             at += 1;
@@ -277,24 +273,17 @@ impl Watcher {
             }
             WatchItem::SnapshotEnd { revision } => {
                 self.told = true;
-                (
-                    revision,
-                    WatchEvent::Snapshot {
-                        revision,
-                        groups: std::mem::take(&mut self.chunk),
-                    },
-                )
+                let groups = std::mem::take(&mut self.chunk);
+                (revision, WatchEvent::Snapshot { revision, groups })
             }
             WatchItem::Delta {
                 revision,
                 group,
-                deleted: false,
-            } => (revision, WatchEvent::Changed { revision, group }),
-            WatchItem::Delta {
-                revision,
-                group,
-                deleted: true,
-            } => (revision, WatchEvent::Deleted { revision, group }),
+                deleted,
+            } => match deleted {
+                true => (revision, WatchEvent::Deleted { revision, group }),
+                false => (revision, WatchEvent::Changed { revision, group }),
+            },
             WatchItem::Progress { revision } => (revision, WatchEvent::Progress { revision }),
             WatchItem::Resync { reason } => {
                 self.chunk.clear();

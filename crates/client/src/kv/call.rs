@@ -13,7 +13,7 @@ use super::error::{Attempt, KvFault};
 use crate::backoff::Backoff;
 use crate::deadline::Deadline;
 use crate::erased::{self, Answer, Pending, erase, restore};
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 
 /// Time for a read at one server; half of the call's timeout, if that is longer.
 const READ_ATTEMPT_MIN: Duration = Duration::from_secs(2);
@@ -209,23 +209,17 @@ impl Kv {
         let Some(login) = self.client.login() else {
             return Ok(None);
         };
-        match tokio::time::timeout(timeout, login.token(channel)).await {
-            Ok(Ok(token)) => Ok(token),
-            Ok(Err(status)) => match Attempt::from_status(address, &status) {
-                // Requesting a token changes nothing, and the write itself was not sent yet.
-                Attempt::Kv(_, refusal)
-                    if Attempt::from_status(address, &status).may_be_applied() =>
-                {
-                    Err(Attempt::Kv(crate::error::ErrorKind::Retry, refusal))
-                }
-                attempt => Err(attempt),
-            },
-            Err(_) => match Attempt::silent(address, timeout) {
-                Attempt::Kv(_, refusal) => {
-                    Err(Attempt::Kv(crate::error::ErrorKind::Retry, refusal))
-                }
-                attempt @ Attempt::Api(_) => Err(attempt),
-            },
-        }
+        let failed = match tokio::time::timeout(timeout, login.token(channel)).await {
+            Ok(Ok(token)) => return Ok(token),
+            Ok(Err(status)) => Attempt::from_status(address, &status),
+            Err(_) => Attempt::silent(address, timeout),
+        };
+        Err(match failed {
+            // Requesting a token changes nothing, and the write itself was not sent yet.
+            Attempt::Kv(_, refusal) if failed.may_be_applied() => {
+                Attempt::Kv(ErrorKind::Retry, refusal)
+            }
+            failed => failed,
+        })
     }
 }

@@ -60,13 +60,8 @@ impl Attempt {
     /// There was no answer in time.
     pub(super) fn silent(address: &str, after: std::time::Duration) -> Self {
         let message = format!("{address} did not answer within {after:.1?}");
-        Self::Kv(
-            ErrorKind::Unknown,
-            KvRefusal {
-                fault: KvFault::Other,
-                message,
-            },
-        )
+        let fault = KvFault::Other;
+        Self::Kv(ErrorKind::Unknown, KvRefusal { fault, message })
     }
 
     /// Nothing was sent, since the server would most likely not answer.
@@ -150,14 +145,10 @@ impl Attempt {
     }
 
     pub(super) fn of_write(self, what: &str) -> Error {
-        if !self.may_be_applied() {
-            return match self {
-                Self::Api(error) => Error::api(what, error),
-                Self::Kv(kind, refusal) => Error::kv(kind, what, refusal),
-            };
-        }
         match self {
-            Self::Api(error) => Error::maybe_applied(what, error),
+            Self::Api(error) if error.kind.may_be_applied() => Error::maybe_applied(what, error),
+            Self::Api(error) => Error::api(what, error),
+            Self::Kv(kind, refusal) if !self.may_be_applied() => Error::kv(kind, what, refusal),
             Self::Kv(_, refusal) => {
                 let what = format!("{what}; it may have been applied");
                 Error::kv(ErrorKind::Unknown, what, refusal)

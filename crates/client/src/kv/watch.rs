@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use quorate_wire::etcd::etcdserverpb::watch_create_request::FilterType;
 use quorate_wire::etcd::etcdserverpb::watch_request::RequestUnion;
@@ -126,8 +125,6 @@ impl Kv {
         let watcher = Watcher {
             kv: self.clone(),
             what: format!("watch {}", super::range::named(&key, &range_end)),
-            key,
-            range_end,
             next_revision: options.start_revision,
             options,
             events: events_tx,
@@ -152,8 +149,6 @@ impl Kv {
 struct Watcher {
     kv: Kv,
     what: String,
-    key: Bytes,
-    range_end: Bytes,
     options: WatchOptions,
     next_revision: u64,
     events: mpsc::Sender<Result<KvWatchEvent, Error>>,
@@ -288,9 +283,10 @@ impl Watcher {
         if self.options.no_deletes {
             filters.push(FilterType::Nodelete.into());
         }
+        let (key, range_end) = self.options.range.clone().into_parts();
         let create = WatchCreateRequest {
-            key: self.key.clone(),
-            range_end: self.range_end.clone(),
+            key,
+            range_end,
             start_revision: signed(self.next_revision),
             progress_notify: true,
             filters,

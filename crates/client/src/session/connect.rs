@@ -97,24 +97,19 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
             cluster,
             ..
         })) => {
-            let (ttl, ttl_min_safe) = (
-                Duration::from_millis(ttl_ms),
-                Duration::from_millis(ttl_ms_min_safe),
-            );
-            Ok((
-                Stream {
-                    up,
-                    down,
-                    drift,
-                    node,
-                },
-                Opened {
-                    session,
-                    ttl,
-                    ttl_min_safe,
-                    cluster,
-                },
-            ))
+            let stream = Stream {
+                up,
+                down,
+                drift,
+                node,
+            };
+            let opened = Opened {
+                session,
+                ttl: Duration::from_millis(ttl_ms),
+                ttl_min_safe: Duration::from_millis(ttl_ms_min_safe),
+                cluster,
+            };
+            Ok((stream, opened))
         }
         Some(Ok(NodeDown::SessionGone)) => Err(ApiError::new(
             ApiErrorKind::UnknownSession,

@@ -228,30 +228,30 @@ impl Driver {
                 self.on_opened(stream, opened);
             }
             Step::Connected((_, Err(error))) => self.on_refused(error),
-            Step::Down(Some(Ok(down))) => {
-                self.on_down(down);
+            Step::Down(down) => {
+                self.on_received(down);
                 for _ in 0..BURST_MAX {
                     let Link::Up(stream) = &mut self.link else {
                         break;
                     };
                     match stream.down.next().now_or_never() {
+                        Some(down) => self.on_received(down),
                         None => break,
-                        Some(Some(Ok(down))) => self.on_down(down),
-                        Some(Some(Err(error))) => self.broken(&error),
-                        Some(None) => self.ended(),
                     }
                 }
             }
-            Step::Down(Some(Err(error))) => self.broken(&error),
-            Step::Down(None) => self.ended(),
         }
     }
 
-    fn ended(&mut self) {
-        self.broken(&ApiError::new(
-            ApiErrorKind::ShuttingDown,
-            "the server ended the stream",
-        ));
+    fn on_received(&mut self, down: Option<Result<SessionDown, ApiError>>) {
+        match down {
+            Some(Ok(down)) => self.on_down(down),
+            Some(Err(error)) => self.broken(&error),
+            None => self.broken(&ApiError::new(
+                ApiErrorKind::ShuttingDown,
+                "the server ended the stream",
+            )),
+        }
     }
 
     fn on_work(&mut self, work: Option<Work>) {

@@ -243,18 +243,12 @@ impl Requests {
                 let result = outcome.map(|done| done.refused);
                 let _ = waiter
                     .send(result.map_err(|error| Error::api("request for the session", error)));
-                false
             }
-            Waiters::Contenders(waiters) => {
-                Self::tell_contenders(waiters, outcome);
-                false
-            }
-            Waiters::Reports(waiters) => {
-                Self::tell(waiters, &outcome);
-                false
-            }
-            Waiters::Close => true,
+            Waiters::Contenders(waiters) => Self::tell_contenders(waiters, outcome),
+            Waiters::Reports(waiters) => Self::tell(waiters, &outcome),
+            Waiters::Close => return true,
         }
+        false
     }
 
     fn tell_contenders(
