@@ -23,7 +23,6 @@ use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use quorate_client::{Time, boot_time};
 use rustix::event::{PollFd, PollFlags, poll};
-use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::{PidfdFlags, Signal, kill_process_group, pidfd_open};
 use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
 
@@ -196,9 +195,7 @@ fn watch(child: &mut Child, deadlines: &mut Deadlines, mut fuse: Fuse) -> Result
     let timer =
         timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC).context("set a timer")?;
     let mut input = std::io::stdin();
-    fcntl_getfl(&input)
-        .and_then(|flags| fcntl_setfl(&input, flags | OFlags::NONBLOCK))
-        .context("read the deadlines")?;
+    rustix::io::ioctl_fionbio(&input, true).context("read the deadlines")?;
     let mut input_open = true;
     let mut pending = Vec::new();
     loop {

@@ -8,6 +8,7 @@ use std::io::{Read, Write};
 use std::net::Shutdown;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::time::Duration;
 
 use quorate_client::Time;
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
@@ -158,25 +159,12 @@ pub(crate) fn read_lines(
 /// Sets the timer to an absolute time; it fires at once if that has passed.
 pub(crate) fn arm(timer: &impl AsFd, at: Time) -> Result<(), ProcessError> {
     // Zero would disarm the timer.
-    let at = at.0.max(1);
-    let value = Timespec {
-        tv_sec: i64::try_from(at / 1_000_000_000)
-            .expect("nanoseconds in 64 bits are fewer seconds than i64 holds"),
-        tv_nsec: i64::try_from(at % 1_000_000_000).expect("less than a second"),
+    let at = Duration::from_nanos(at.0.max(1));
+    let once = Itimerspec {
+        it_interval: Timespec::default(),
+        it_value: (at.try_into()).expect("nanoseconds in 64 bits are fewer seconds than i64 holds"),
     };
-    let never = Timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
-    timerfd_settime(
-        timer,
-        TimerfdTimerFlags::ABSTIME,
-        &Itimerspec {
-            it_interval: never,
-            it_value: value,
-        },
-    )
-    .context("set the timer")?;
+    timerfd_settime(timer, TimerfdTimerFlags::ABSTIME, &once).context("set the timer")?;
     Ok(())
 }
 

@@ -120,34 +120,18 @@ pub(crate) fn shell_code(status: ExitStatus) -> u8 {
 /// The processes whose fields in `/proc/PID/stat` pass a test. They begin with the state, the
 /// parent, the group and the session.
 fn processes(is_wanted: impl Fn(&[&str]) -> bool) -> Vec<Pid> {
-    let mut found = Vec::new();
-    let Ok(entries) = fs::read_dir("/proc") else {
-        return found;
-    };
-    for entry in entries.flatten() {
-        let Some(id) = entry
-            .file_name()
-            .to_str()
-            .and_then(|name| name.parse::<u32>().ok())
-        else {
-            continue;
-        };
-        let Ok(stat) = fs::read(entry.path().join("stat")) else {
-            continue;
-        };
+    let wanted = |entry: fs::DirEntry| {
+        let id = entry.file_name().to_str()?.parse().ok()?;
+        let stat = fs::read(entry.path().join("stat")).ok()?;
         // The kernel cuts a name after 15 bytes, even within a character.
         let stat = String::from_utf8_lossy(&stat);
         // `pid (name) state ppid ...`: the name may contain anything, so search for the last
         // parenthesis.
-        let Some((_, rest)) = stat.rsplit_once(')') else {
-            continue;
-        };
-        let fields: Vec<_> = rest.split_whitespace().collect();
-        if fields.len() > THREADS_FIELD && is_wanted(&fields) {
-            found.push(pid(id));
-        }
-    }
-    found
+        let fields: Vec<_> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+        (fields.len() > THREADS_FIELD && is_wanted(&fields)).then(|| pid(id))
+    };
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(wanted).collect()
 }
 
 fn children() -> Vec<Pid> {
@@ -188,10 +172,7 @@ pub(crate) fn kill_descendants() {
         if left.is_empty() {
             return;
         }
-        for child in &left {
-            // Fails if it has ended already.
-            let _ = rustix::process::kill_process(*child, Signal::KILL);
-        }
+        signal_all(&left, Signal::KILL);
         for child in left {
             let _ = rustix::process::waitpid(Some(child), rustix::process::WaitOptions::empty());
         }

@@ -108,20 +108,15 @@ async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     // Subscribers send nothing, so only TCP keep-alive detects a dead one.
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
     rustix::net::sockopt::set_tcp_keepidle(&stream, Duration::from_secs(60))?;
-    if port.config.tls.is_some() {
-        // A signature takes milliseconds of the thread that extends the fences. Begin only one
-        // between two turns of the other tasks.
-        stream.readable().await?;
-        let _turn = port.handshakes.lock().await;
-        tokio::task::yield_now().await;
-    }
-    Ok(match &port.config.tls {
-        Some(files) => Box::new(
-            files
-                .acceptor(port.config.require_client_cert)?
-                .accept(stream)
-                .await?,
-        ),
-        None => Box::new(stream),
-    })
+    let Some(files) = &port.config.tls else {
+        return Ok(Box::new(stream));
+    };
+    // A signature takes milliseconds of the thread that extends the fences. Begin only one
+    // between two turns of the other tasks.
+    stream.readable().await?;
+    let turn = port.handshakes.lock().await;
+    tokio::task::yield_now().await;
+    drop(turn);
+    let acceptor = files.acceptor(port.config.require_client_cert)?;
+    Ok(Box::new(acceptor.accept(stream).await?))
 }

@@ -275,15 +275,12 @@ impl Step<'_> {
         )
         .await;
         // Not `Failed`: the next try would not know of an interruption before this one.
-        match locked {
-            Ok(Ok(lock)) => Ok(lock),
-            Ok(Err(error)) => Err(StepOutcome::NeedsOperator(format!(
-                "lock the journal: {error}"
-            ))),
-            Err(_) => Err(StepOutcome::NeedsOperator(
-                "an earlier command on this node does not end".into(),
-            )),
-        }
+        let why = match locked {
+            Ok(Ok(lock)) => return Ok(lock),
+            Ok(Err(error)) => format!("lock the journal: {error}"),
+            Err(_) => "an earlier command on this node does not end".into(),
+        };
+        Err(StepOutcome::NeedsOperator(why))
     }
 
     /// Runs a command under a supervisor, never through a shell.

@@ -109,39 +109,21 @@ impl Saver {
             attempt: None,
             retry: None,
         };
-        let (
-            client,
-            DatabaseConfig {
-                redis,
-                exec,
-                merge_rules,
-                ..
-            },
-        ) = (client.clone(), config.clone());
+        let (client, config) = (client.clone(), config.clone());
         spawn(async move || {
-            let rules = merge_rules.as_deref();
-            match (redis, exec) {
+            let rules = config.merge_rules.as_deref();
+            match (config.redis, config.exec) {
                 (Some(config), _) => {
-                    tails
-                        .reconcile(
-                            &client,
-                            &redis::merge::RedisService { config, published },
-                            rules,
-                        )
-                        .await
+                    let service = redis::merge::RedisService { config, published };
+                    tails.reconcile(&client, &service, rules).await
                 }
                 (_, Some(config)) => {
-                    tails
-                        .reconcile(
-                            &client,
-                            &exec::tail::ExecService {
-                                config,
-                                node,
-                                published,
-                            },
-                            rules,
-                        )
-                        .await
+                    let service = exec::tail::ExecService {
+                        config,
+                        node,
+                        published,
+                    };
+                    tails.reconcile(&client, &service, rules).await
                 }
                 (None, None) => unreachable!("the file was checked"),
             }

@@ -83,16 +83,12 @@ fn matches(pattern: &str, channel: &str) -> bool {
         return pattern == channel;
     };
     let (middle, end) = tail.rsplit_once('*').unwrap_or(("", tail));
-    let rest = channel
-        .strip_prefix(head)
-        .and_then(|it| it.strip_suffix(end));
-    let find = |rest: &'_ str, part: &str| Some(rest[rest.find(part)? + part.len()..].to_owned());
-    rest.is_some_and(|it| {
-        middle
-            .split('*')
-            .try_fold(it.to_owned(), |rest, part| find(&rest, part))
-            .is_some()
-    })
+    let rest = channel.strip_prefix(head);
+    let rest = rest.and_then(|rest| rest.strip_suffix(end));
+    let after = |rest| {
+        (middle.split('*')).try_fold(rest, |rest: &str, part| Some(rest.split_once(part)?.1))
+    };
+    rest.and_then(after).is_some()
 }
 
 impl Client<'_> {

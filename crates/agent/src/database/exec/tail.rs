@@ -95,15 +95,8 @@ impl Target for ExecTarget {
     const BATCH_CHANGES: usize = 1_000;
 
     async fn apply(&mut self, steps: &[Step]) -> io::Result<Vec<Verdict>> {
-        let Self(
-            ExecService {
-                config,
-                node,
-                published,
-            },
-            scope,
-        ) = self;
-        let Primary { address, acks, .. } = Primary::of(published, &scope.shard)?;
+        let (ExecService { config, node, .. }, scope) = (&self.0, &self.1);
+        let Primary { address, acks, .. } = Primary::of(&self.0.published, &scope.shard)?;
         let input = json!({ "primary": address, "replicas": acks, "scope": scope, "steps": steps });
         run("merge", config.merge.as_ref(), config, node, input)
             .await?

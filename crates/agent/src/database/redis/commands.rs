@@ -111,7 +111,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
     };
     let whole = |field, effect| vec![part(&name, &Vec::from_iter(&words[1..]), field, effect)];
     let add = |word, sign: f64| number(word).map_or(Effect::Other, |it| Effect::Add(sign * it));
-    let assign = |word| number(word).map_or(Effect::Other, Effect::Assign);
+    let assign = |word: &Blob| number(word).map_or(Effect::Other, Effect::Assign);
     match (&*name, &words[1..]) {
         ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => whole(None, Effect::Everything),
         _ if words.len() > WORDS_MAX => whole(None, Effect::Unknown),
@@ -172,12 +172,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
         ("ZADD", [key, rest @ ..]) if let Some((options, pairs)) = split_scores(rest) => {
             let one = |pair: &[Blob]| {
                 let arguments: Vec<_> = [key].into_iter().chain(options).chain(pair).collect();
-                part(
-                    "ZADD",
-                    &arguments,
-                    Some(&pair[1]),
-                    number(&pair[0]).map_or(Effect::Other, Effect::Assign),
-                )
+                part("ZADD", &arguments, Some(&pair[1]), assign(&pair[0]))
             };
             pairs.chunks_exact(2).map(one).collect()
         }
