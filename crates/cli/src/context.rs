@@ -188,11 +188,28 @@ impl Context {
         answer: &T,
         lines: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> anyhow::Result<u8> {
+        self.print(answer, |_| output::lines(lines))
+    }
+
+    /// Prints a result: as JSON, or by `for_people`.
+    pub(crate) fn print<T: Serialize + ?Sized>(
+        &self,
+        answer: &T,
+        for_people: impl FnOnce(&T) -> anyhow::Result<()>,
+    ) -> anyhow::Result<u8> {
         match self.format() {
-            Format::Json => output::json(answer)?,
-            Format::Table => output::lines(lines)?,
+            Format::Json => output::json(&answer)?,
+            Format::Table => for_people(answer)?,
         }
         Ok(0)
+    }
+
+    /// Prints one of several results on a line of its own: as JSON, or as a sentence.
+    pub(crate) fn event<T: Serialize>(&self, event: &T, sentence: &str) -> anyhow::Result<()> {
+        match self.format() {
+            Format::Json => output::json_line(event),
+            Format::Table => output::line(sentence),
+        }
     }
 
     /// Prints what a dry run would do.

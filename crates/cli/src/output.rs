@@ -1,5 +1,6 @@
 //! Output of commands: a table that fits the terminal, or JSON for scripts.
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -34,6 +35,14 @@ impl Table {
         Self {
             headings: headings.to_vec(),
             rows: Vec::new(),
+        }
+    }
+
+    /// Begins a table with a row for each item.
+    pub(crate) fn of<T: Copy>(items: impl IntoIterator<Item = T>) -> Columns<T> {
+        Columns {
+            headings: Vec::new(),
+            rows: items.into_iter().map(|item| (item, Vec::new())).collect(),
         }
     }
 
@@ -73,6 +82,32 @@ impl Table {
             text.push('\n');
         }
         text
+    }
+}
+
+/// A table that is filled column by column.
+pub(crate) struct Columns<T> {
+    headings: Vec<&'static str>,
+    rows: Vec<(T, Vec<String>)>,
+}
+
+impl<T: Copy> Columns<T> {
+    pub(crate) fn column<C: ToString>(
+        mut self,
+        heading: &'static str,
+        cell: impl Fn(T) -> C,
+    ) -> Self {
+        self.headings.push(heading);
+        for (item, row) in &mut self.rows {
+            row.push(printable(&cell(*item).to_string()).into_owned());
+        }
+        self
+    }
+
+    pub(crate) fn print(self) -> anyhow::Result<()> {
+        let Self { headings, rows } = self;
+        let rows = rows.into_iter().map(|(_, row)| row).collect();
+        table(&Table { headings, rows })
     }
 }
 
@@ -193,7 +228,7 @@ pub(crate) fn show<T: Serialize>(
 ) -> anyhow::Result<()> {
     match format {
         Format::Json => json(value),
-        Format::Table => print(&table().render(terminal_width())),
+        Format::Table => self::table(&table()),
     }
 }
 
@@ -214,6 +249,22 @@ pub(crate) fn json_line<T: Serialize>(value: &T) -> anyhow::Result<()> {
 /// The value, or `-` for `None`.
 pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+/// The text, or `-` if it is empty.
+pub(crate) fn text_or_dash(text: &str) -> &str {
+    if text.is_empty() { "-" } else { text }
+}
+
+/// The items with a separator between them.
+pub(crate) fn join(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(separator)
+}
+
+/// Labels as `name=value`.
+pub(crate) fn labels(labels: &BTreeMap<String, String>, separator: &str) -> String {
+    let pairs = labels.iter().map(|(name, value)| format!("{name}={value}"));
+    join(pairs, separator)
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ impl AcceptLossArgs {
         let (name, client) = (group_name(&self.name)?, context.client()?);
         let blocked = client.blocked_groups(&name).await?;
         if !self.yes {
-            return self.preview(context, &blocked);
+            return context.print(&blocked, preview);
         }
         if blocked.groups.is_empty() {
             let message = format!("no group of `{name}` is blocked for lack of data");
@@ -32,7 +32,7 @@ impl AcceptLossArgs {
                 .into());
         }
         if context.format() != Format::Json {
-            output::table(&table(&blocked))?;
+            print_table(&blocked)?;
         }
         let seen = self.seen.map_or(blocked.revision, quorate_client::Revision);
         let done = client.accept_loss(&name, seen).await?;
@@ -49,36 +49,32 @@ impl AcceptLossArgs {
         }
         context.done(&done, &said)
     }
-
-    fn preview(&self, context: &Context, blocked: &BlockedList) -> anyhow::Result<u8> {
-        if context.format() == Format::Json {
-            output::json(blocked)?;
-        } else if blocked.groups.is_empty() {
-            output::line("no group is blocked for lack of data")?;
-        } else {
-            output::table(&table(blocked))?;
-            if blocked.groups.iter().all(|it| it.survivor.is_none()) {
-                output::paragraph("Nobody could lead yet; `quorate why GROUP` tells more.")?;
-                return Ok(0);
-            }
-            output::paragraph(
-                "Writes after these positions would be lost, even if their nodes return. If those nodes are gone for",
-            )?;
-            output::line(format!(
-                "good, and stopped, run this command again with `--yes --seen {}`.",
-                blocked.revision
-            ))?;
-        }
-        Ok(0)
-    }
 }
 
-fn table(blocked: &BlockedList) -> Table {
-    let mut table = Table::new(&["GROUP", "WOULD LEAD", "AT POSITION", "BLOCKED BECAUSE"]);
-    for it in &blocked.groups {
-        let position = it.survivor.as_ref().map(|_| it.position);
-        let (survivor, position) = (or_dash(it.survivor.as_ref()), or_dash(position));
-        table.row([it.group.to_string(), survivor, position, it.reason.clone()]);
+fn preview(blocked: &BlockedList) -> anyhow::Result<()> {
+    if blocked.groups.is_empty() {
+        return output::line("no group is blocked for lack of data");
     }
-    table
+    print_table(blocked)?;
+    if blocked.groups.iter().all(|group| group.survivor.is_none()) {
+        return output::paragraph("Nobody could lead yet; `quorate why GROUP` tells more.");
+    }
+    output::paragraph(
+        "Writes after these positions would be lost, even if their nodes return. If those nodes are gone for",
+    )?;
+    output::line(format!(
+        "good, and stopped, run this command again with `--yes --seen {}`.",
+        blocked.revision
+    ))
+}
+
+fn print_table(blocked: &BlockedList) -> anyhow::Result<()> {
+    Table::of(&blocked.groups)
+        .column("GROUP", |row| &row.group)
+        .column("WOULD LEAD", |row| or_dash(row.survivor.as_ref()))
+        .column("AT POSITION", |row| {
+            or_dash(row.survivor.as_ref().map(|_| row.position))
+        })
+        .column("BLOCKED BECAUSE", |row| &row.reason)
+        .print()
 }

@@ -151,7 +151,7 @@ impl AccessArgs {
                 context.done(&done, &format!("`{user}` is {role} of {on}"))
             }
             Verb::Revoke(args) => revoke(context, &client, args.role()?).await,
-            Verb::List => list(context, &client.list_access().await?),
+            Verb::List => context.print(&client.list_access().await?, print_list),
             Verb::Check {
                 user: name,
                 action,
@@ -280,28 +280,23 @@ struct Named<'a> {
     user: &'a str,
 }
 
-fn list(context: &Context, list: &AccessList) -> anyhow::Result<u8> {
-    if context.format() == Format::Json {
-        output::json(list)?;
-        return Ok(0);
-    }
+fn print_list(list: &AccessList) -> anyhow::Result<()> {
     let state = if list.enabled { "on" } else { "off" };
     output::line(format!("access control is {state}"))?;
     if !list.roles.is_empty() {
-        let mut table = Table::new(&["USER", "ROLE", "GROUPS"]);
-        for role in &list.roles {
-            let groups = match role.grant.prefix.as_str() {
+        Table::of(&list.roles)
+            .column("USER", |role| &role.user)
+            .column("ROLE", |role| role.grant.role)
+            .column("GROUPS", |role| match role.grant.prefix.as_str() {
                 "" => "all".to_owned(),
                 prefix => format!("{prefix}*"),
-            };
-            table.row([role.user.to_string(), role.grant.role.to_string(), groups]);
-        }
-        output::table(&table)?;
+            })
+            .print()?;
     }
     for RequiredApproval { action, rule } in &list.rules {
         output::line(format!("{action} needs {}", needed(rule)))?;
     }
-    Ok(0)
+    Ok(())
 }
 
 /// What a rule asks for, for sentences.

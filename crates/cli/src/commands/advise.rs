@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::exit::Failure;
-use crate::output::{self, Format, Table};
+use crate::output::{self, Table};
 
 /// Fewer events of a kind may be chance.
 const EVENTS_MIN: usize = 3;
@@ -174,34 +174,29 @@ impl AdviseArgs {
             failovers: failovers(&reports),
             advice,
         };
-        match context.format() {
-            Format::Json => output::json(&findings)?,
-            Format::Table => print(&findings)?,
-        }
-        Ok(0)
+        context.print(&findings, print)
     }
 }
 
 fn print(findings: &Findings) -> anyhow::Result<()> {
     let observed = time(findings.observed_s * 1_000);
-    let mut table = Table::new(&["CAUSE", "FAILOVERS", "LEADERLESS", "MEAN", "LONGEST"]);
-    for (cause, it) in &findings.failovers {
-        let cause = json!(cause).as_str().unwrap_or_default().to_owned();
-        table.row([
-            cause,
-            it.count.to_string(),
-            time(it.leaderless_ms),
-            time(it.leaderless_ms / it.count.max(1)),
-            time(it.leaderless_ms_max),
-        ]);
-    }
     if findings.failovers.is_empty() {
         output::line(format!("no failover of a group in {observed} of history"))?;
     } else {
         output::line(format!(
             "failovers of groups in {observed} of history, counted by whole hours:"
         ))?;
-        output::table(&table)?;
+        Table::of(&findings.failovers)
+            .column("CAUSE", |(cause, _)| {
+                json!(cause).as_str().unwrap_or_default().to_owned()
+            })
+            .column("FAILOVERS", |(_, sum)| sum.count)
+            .column("LEADERLESS", |(_, sum)| time(sum.leaderless_ms))
+            .column("MEAN", |(_, sum)| {
+                time(sum.leaderless_ms / sum.count.max(1))
+            })
+            .column("LONGEST", |(_, sum)| time(sum.leaderless_ms_max))
+            .print()?;
     }
     for (number, it) in (1..).zip(&findings.advice) {
         output::paragraph(format!("{number}. {}", it.problem))?;

@@ -1,13 +1,13 @@
 //! `quorate approvals`: changes that wait until others approve them.
 
-use quorate_client::api::{ChangeList, Decided, Decision, Override, WaitingChange};
+use quorate_client::api::{ApprovalRule, ChangeList, Decided, Decision, Override, WaitingChange};
 use quorate_types::ChangeNumber;
 
 use super::access::needed;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, shown};
-use crate::output::{self, Format, Table};
+use crate::output::{self, Table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ApprovalsArgs {
@@ -52,7 +52,7 @@ impl ApprovalsArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let client = context.client()?;
         match &self.verb {
-            Verb::List => list(context, &client.list_changes().await?),
+            Verb::List => context.print(&client.list_changes().await?, print_list),
             Verb::Show { number } => {
                 let changes = client.list_changes().await?;
                 show(context, find(&changes, *number)?)
@@ -114,40 +114,28 @@ fn names<T: ToString>(names: &[T]) -> String {
     if names.is_empty() {
         return "nobody yet".to_owned();
     }
-    let names: Vec<_> = names.iter().map(T::to_string).collect();
-    names.join(", ")
+    output::join(names.iter().map(T::to_string), ", ")
 }
 
 fn left(change: &WaitingChange) -> String {
     shown(std::time::Duration::from_secs(change.left_ms / 1_000))
 }
 
-fn list(context: &Context, changes: &ChangeList) -> anyhow::Result<u8> {
-    if context.format() == Format::Json {
-        output::json(changes)?;
-        return Ok(0);
-    }
+fn print_list(changes: &ChangeList) -> anyhow::Result<()> {
     if changes.waiting.is_empty() {
         output::line("nothing waits for approvals")?;
     } else {
-        let mut table = Table::new(&["CHANGE", "WHAT", "BY", "APPROVED BY", "NEEDS", "LEFT"]);
-        for change in &changes.waiting {
-            let rule = &change.needs.rule;
-            table.row([
-                change.number.to_string(),
-                change.what.clone(),
-                change.by.to_string(),
-                names(&change.approved_by),
-                format!("{} from {}", rule.approvals, rule.from),
-                left(change),
-            ]);
-        }
-        output::table(&table)?;
+        let needs = |rule: &ApprovalRule| format!("{} from {}", rule.approvals, rule.from);
+        Table::of(&changes.waiting)
+            .column("CHANGE", |change| change.number)
+            .column("WHAT", |change| &change.what)
+            .column("BY", |change| &change.by)
+            .column("APPROVED BY", |change| names(&change.approved_by))
+            .column("NEEDS", |change| needs(&change.needs.rule))
+            .column("LEFT", left)
+            .print()?;
     }
-    for made in &changes.overrides {
-        output::line(overridden(made))?;
-    }
-    Ok(0)
+    output::lines(changes.overrides.iter().map(overridden))
 }
 
 fn show(context: &Context, change: &WaitingChange) -> anyhow::Result<u8> {

@@ -11,7 +11,7 @@ use quorate_client::divergence::{Divergence, DivergenceOrder, Listing, SNAPSHOT_
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, duration};
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash};
 pub(crate) use writes::open;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -169,7 +169,7 @@ impl DivergenceArgs {
             Verb::List { all } => {
                 let mut listed = client.divergences(None).await?;
                 listed.retain(|it| *all || it.tail.state.is_open());
-                list(context, &listed)
+                context.print(&listed[..], print_list)
             }
             Verb::Show { id } => {
                 let found = find(&client, *id).await?;
@@ -243,35 +243,23 @@ impl DivergenceArgs {
     }
 }
 
-fn list(context: &Context, listed: &[Divergence]) -> anyhow::Result<u8> {
-    if listed.is_empty() || context.format() == Format::Json {
-        return context.done(&listed, "no divergence is open");
+fn print_list(listed: &[Divergence]) -> anyhow::Result<()> {
+    if listed.is_empty() {
+        return output::line("no divergence is open");
     }
-    let mut table = Table::new(&[
-        "ID",
-        "GROUP",
-        "NODE",
-        "STATE",
-        "MERGED",
-        "SUPERSEDED",
-        "DISCARDED",
-        "HELD",
-        "PROBLEM",
-    ]);
-    for Divergence { id, tail, .. } in listed {
-        table.row([
-            id.to_string(),
-            tail.shard.name.to_string(),
-            tail.node.to_string(),
-            tail.state.to_string(),
-            tail.counts.merged.to_string(),
-            tail.counts.superseded.to_string(),
-            tail.counts.discarded.to_string(),
-            tail.counts.held.to_string(),
-            or_dash(tail.problem.as_deref().map(quorate_text::printable)),
-        ]);
-    }
-    output::table(&table).map(|()| 0)
+    Table::of(listed)
+        .column("ID", |row| row.id)
+        .column("GROUP", |row| &row.tail.shard.name)
+        .column("NODE", |row| &row.tail.node)
+        .column("STATE", |row| row.tail.state)
+        .column("MERGED", |row| row.tail.counts.merged)
+        .column("SUPERSEDED", |row| row.tail.counts.superseded)
+        .column("DISCARDED", |row| row.tail.counts.discarded)
+        .column("HELD", |row| row.tail.counts.held)
+        .column("PROBLEM", |row| {
+            or_dash(row.tail.problem.as_deref().map(quorate_text::printable))
+        })
+        .print()
 }
 
 fn describe(divergence: &Divergence) -> String {

@@ -5,13 +5,13 @@ mod follow;
 mod spec;
 
 use quorate_client::ApiErrorKind;
-use quorate_client::api::{Freshness, GroupView, ListGroups, PAGE_MAX};
+use quorate_client::api::{Freshness, GroupDetail, GroupView, ListGroups, PAGE_MAX};
 use quorate_types::Revision;
 
 use crate::context::{Context, group_name, node_name, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash, text_or_dash};
 
 pub(crate) use follow::TransferArgs;
 use follow::{WaitArgs, WatchArgs};
@@ -161,31 +161,19 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
 async fn list(context: &Context, prefix: &str, stale_ok: bool) -> anyhow::Result<u8> {
     let client = context.client()?;
     let groups = all_groups(&client, prefix, stale_ok).await?;
-    output::show(context.format(), &groups, || {
-        let mut table = Table::new(&[
-            "GROUP",
-            "PHASE",
-            "NODE",
-            "TENURE",
-            "TOKEN",
-            "CONTENDERS",
-            "ENDPOINTS",
-        ]);
-        for group in &groups {
-            let state = &group.state;
-            table.row([
-                state.name.to_string(),
-                word(&state.phase),
-                or_dash(state.node.as_ref()),
-                state.tenure.to_string(),
-                state.token.to_string(),
-                group.contenders.to_string(),
-                state.configuration.endpoints.join(","),
-            ]);
-        }
-        table
-    })?;
-    Ok(0)
+    context.print(&groups, |groups| {
+        Table::of(groups)
+            .column("GROUP", |group| &group.state.name)
+            .column("PHASE", |group| word(&group.state.phase))
+            .column("NODE", |group| or_dash(group.state.node.as_ref()))
+            .column("TENURE", |group| group.state.tenure)
+            .column("TOKEN", |group| group.state.token)
+            .column("CONTENDERS", |group| group.contenders)
+            .column("ENDPOINTS", |group| {
+                group.state.configuration.endpoints.join(",")
+            })
+            .print()
+    })
 }
 
 /// All groups below a prefix, read page by page.
@@ -222,22 +210,19 @@ pub(crate) async fn all_groups(
 
 async fn show(context: &Context, group: &str) -> anyhow::Result<u8> {
     let name = group_name(group)?;
-    let detail = context.client()?.get_group(&name).await?;
-    if context.format() == Format::Json {
-        output::json(&detail)?;
-        return Ok(0);
-    }
+    context.print(&context.client()?.get_group(&name).await?, print_group)
+}
+
+fn print_group(detail: &GroupDetail) -> anyhow::Result<()> {
     let (view, state) = (&detail.group, &detail.group.state);
+    let (name, endpoints) = (&state.name, state.configuration.endpoints.join(","));
     let mut lines = vec![
-        format!("name           {}", state.name),
+        format!("name           {name}"),
         format!("phase          {}", word(&state.phase)),
         format!("node           {}", or_dash(state.node.as_ref())),
         format!("tenure         {}", state.tenure),
         format!("token          {}", state.token),
-        format!(
-            "endpoints      {}",
-            or_dash(Some(state.configuration.endpoints.join(",")).filter(|all| !all.is_empty()))
-        ),
+        format!("endpoints      {}", text_or_dash(&endpoints)),
         format!("incarnation    {}", state.incarnation),
         format!("spec revision  {}", view.spec_revision),
         format!("spec           {}", serde_json::to_string(&view.spec)?),
@@ -261,20 +246,18 @@ async fn show(context: &Context, group: &str) -> anyhow::Result<u8> {
         lines.push("deleting       once its tenure has ended".to_owned());
     }
     output::lines(lines)?;
-    if !detail.contenders.is_empty() {
-        let mut table = Table::new(&["CONTENDER", "SESSION", "PRIORITY", "ENDPOINTS"]);
-        for contender in &detail.contenders {
-            table.row([
-                contender.node.to_string(),
-                contender.session.to_string(),
-                contender.spec.priority.to_string(),
-                contender.spec.configuration.endpoints.join(","),
-            ]);
-        }
-        output::line("")?;
-        output::table(&table)?;
+    if detail.contenders.is_empty() {
+        return Ok(());
     }
-    Ok(0)
+    output::line("")?;
+    Table::of(&detail.contenders)
+        .column("CONTENDER", |row| &row.node)
+        .column("SESSION", |row| row.session)
+        .column("PRIORITY", |row| row.spec.priority)
+        .column("ENDPOINTS", |row| {
+            row.spec.configuration.endpoints.join(",")
+        })
+        .print()
 }
 
 async fn update(context: &Context, args: &UpdateArgs) -> anyhow::Result<u8> {

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::context::Context;
 use crate::exit::Failure;
-use crate::output::Table;
+use crate::output::{Table, or_dash};
 use encoding::{Encoding, Field};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -149,20 +149,18 @@ impl Pair {
         }
     }
 
-    pub(crate) fn table<'a>(pairs: impl IntoIterator<Item = &'a Self>) -> Table {
-        let headings = ["KEY", "VALUE", "VERSION", "CREATED", "CHANGED", "LEASE"];
-        let mut table = Table::new(&headings);
-        for pair in pairs {
-            table.row([
-                pair.key.text.clone(),
-                crate::output::or_dash(pair.value.as_ref().map(|value| value.text.clone())),
-                pair.version.to_string(),
-                pair.create_revision.to_string(),
-                pair.mod_revision.to_string(),
-                crate::output::or_dash(pair.lease.as_ref()),
-            ]);
-        }
-        table
+    /// Prints a table of pairs.
+    pub(crate) fn print<'a>(pairs: impl IntoIterator<Item = &'a Self>) -> anyhow::Result<()> {
+        Table::of(pairs)
+            .column("KEY", |pair| &pair.key.text)
+            .column("VALUE", |pair| {
+                pair.value.as_ref().map_or("-", |value| &value.text)
+            })
+            .column("VERSION", |pair| pair.version)
+            .column("CREATED", |pair| pair.create_revision)
+            .column("CHANGED", |pair| pair.mod_revision)
+            .column("LEASE", |pair| or_dash(pair.lease.as_ref()))
+            .print()
     }
 }
 

@@ -12,7 +12,7 @@ use super::kv::{count_of, lease_id};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, duration};
-use crate::output::{self, Format, Table};
+use crate::output::{self, Table};
 use crate::signals::StopSignals;
 
 const GRANT_EXAMPLES: &str = "\
@@ -132,13 +132,9 @@ impl LeaseArgs {
                 let listed = Listed {
                     leases: leases.into_iter().map(hex).collect(),
                 };
-                output::show(context.format(), &listed, || {
-                    let mut table = Table::new(&["LEASE"]);
-                    let rows = listed.leases.iter().cloned();
-                    rows.for_each(|lease| table.row([lease]));
-                    table
-                })?;
-                Ok(0)
+                context.print(&listed, |Listed { leases }| {
+                    Table::of(leases).column("LEASE", |lease| lease).print()
+                })
             }
         }
     }
@@ -204,12 +200,7 @@ async fn keep_alive(context: &Context, kv: &Kv, lease: i64, once: bool) -> anyho
                     lease: hex(lease),
                     ttl_seconds,
                 };
-                match context.format() {
-                    Format::Json => output::json_line(&kept)?,
-                    Format::Table => {
-                        output::line(format!("lease {lease:x} lives for {ttl_seconds} s"))?;
-                    }
-                }
+                context.event(&kept, &format!("lease {lease:x} lives for {ttl_seconds} s"))?;
                 ttl / 3
             }
             Ok(None) => return Err(gone(lease)),
@@ -257,15 +248,11 @@ async fn ttl(context: &Context, kv: &Kv, lease: i64, keys: Option<Encoding>) -> 
         ttl_seconds: granted_ttl,
         keys: keys.map(named),
     };
-    if context.format() == Format::Json {
-        output::json(&left)?;
-        return Ok(0);
-    }
-    output::line(format!("lease {lease:x}: {ttl} s left of {granted_ttl} s"))?;
-    if let Some(keys) = left.keys.filter(|keys| !keys.is_empty()) {
-        let mut table = Table::new(&["KEY"]);
-        keys.into_iter().for_each(|key| table.row([key.text]));
-        output::table(&table)?;
-    }
-    Ok(0)
+    context.print(&left, |left| {
+        output::line(format!("lease {lease:x}: {ttl} s left of {granted_ttl} s"))?;
+        match left.keys.as_deref() {
+            None | Some([]) => Ok(()),
+            Some(keys) => Table::of(keys).column("KEY", |key| &key.text).print(),
+        }
+    })
 }

@@ -120,13 +120,14 @@ impl LockArgs {
             }
             return Ok(code);
         }
-        match context.format() {
-            output::Format::Json => output::json_line(&held)?,
-            output::Format::Table => output::line(format!(
-                "holds `{}` with token {}; key {}",
-                self.name, held.fencing_token, held.key
-            ))?,
-        }
+        let Held {
+            key, fencing_token, ..
+        } = &held;
+        let said = format!(
+            "holds `{}` with token {fencing_token}; key {key}",
+            self.name
+        );
+        context.event(&held, &said)?;
         let lost = tokio::select! {
             lost = lost => lost,
             lost = lapse(session, margins) => lost,

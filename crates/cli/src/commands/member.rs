@@ -14,7 +14,7 @@ use crate::commands::status::ASK_MAX;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash, text_or_dash};
 
 mod drain;
 mod margin;
@@ -488,64 +488,47 @@ async fn list(context: &Context, client: &Client) -> anyhow::Result<u8> {
             }
         })
         .collect();
-    output::show(context.format(), &listed, || {
-        let mut table = Table::new(&[
-            "ID",
-            "NAME",
-            "ROLE",
-            "LAG",
-            "SILENT",
-            "PEERS AT",
-            "CLIENTS AT",
-            "REGION",
-            "PRIORITY",
-        ]);
-        for one in &listed {
-            let dash = |text: &str| or_dash(Some(text.to_owned()).filter(|text| !text.is_empty()));
-            table.row([
-                one.member.id.to_string(),
-                dash(&one.member.name),
-                if one.member.drained {
-                    format!("{}, drained", one.role)
-                } else {
-                    one.role.to_owned()
-                },
-                or_dash(one.lag),
-                // A learner that has acknowledged nothing was never heard, whatever `silent_ms`
-                // says.
-                match one.silent_ms {
-                    Some(_) if one.never_heard => "never heard".to_owned(),
-                    silent => or_dash(silent.map(|ms| format!("{ms} ms"))),
-                },
-                dash(&one.member.peer_address),
-                dash(&one.member.client_address),
-                dash(&one.member.region),
-                one.member.priority.to_string(),
-            ]);
-        }
-        table
-    })?;
-    if context.format() == Format::Table {
-        let joint = if status.joint {
-            "; a change is under way"
-        } else {
-            ""
-        };
-        output::line(format!(
-            "membership version {}, quorums: {}{joint}",
-            status.config_epoch,
-            shown(status.shape)
-        ))?;
-        if status.leader.is_none() {
-            output::line("no leader: progress is unknown, and the membership cannot be changed")?;
-        }
-        if let Some(kept) = super::status::kept_by_witnesses(&status) {
-            output::line(kept)?;
-        }
-        if !status.preferred_regions.is_empty() {
-            let regions = preferred(&status.preferred_regions);
-            output::line(format!("the leader is preferred in {regions}"))?;
-        }
+    context.print(&listed, |listed| print_list(listed, &status))
+}
+
+fn print_list(listed: &[Listed], status: &ServerStatus) -> anyhow::Result<()> {
+    Table::of(listed)
+        .column("ID", |one| one.member.id)
+        .column("NAME", |one| text_or_dash(&one.member.name))
+        .column("ROLE", |one| match one.member.drained {
+            true => format!("{}, drained", one.role),
+            false => one.role.to_owned(),
+        })
+        .column("LAG", |one| or_dash(one.lag))
+        // A learner that has acknowledged nothing was never heard, whatever `silent_ms` says.
+        .column("SILENT", |one| match one.silent_ms {
+            Some(_) if one.never_heard => "never heard".to_owned(),
+            silent => or_dash(silent.map(|ms| format!("{ms} ms"))),
+        })
+        .column("PEERS AT", |one| text_or_dash(&one.member.peer_address))
+        .column("CLIENTS AT", |one| text_or_dash(&one.member.client_address))
+        .column("REGION", |one| text_or_dash(&one.member.region))
+        .column("PRIORITY", |one| one.member.priority)
+        .print()?;
+    let joint = if status.joint {
+        "; a change is under way"
+    } else {
+        ""
+    };
+    output::line(format!(
+        "membership version {}, quorums: {}{joint}",
+        status.config_epoch,
+        shown(status.shape)
+    ))?;
+    if status.leader.is_none() {
+        output::line("no leader: progress is unknown, and the membership cannot be changed")?;
     }
-    Ok(0)
+    if let Some(kept) = super::status::kept_by_witnesses(status) {
+        output::line(kept)?;
+    }
+    if !status.preferred_regions.is_empty() {
+        let regions = preferred(&status.preferred_regions);
+        output::line(format!("the leader is preferred in {regions}"))?;
+    }
+    Ok(())
 }

@@ -14,7 +14,7 @@ use crate::commands::moves::{Move, human, median_and_max};
 use crate::context::{Context, node_name, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, labels, or_dash, text_or_dash};
 use crate::watching::{Change, Watching};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -74,51 +74,24 @@ impl NodeArgs {
 
 async fn list(context: &Context) -> anyhow::Result<u8> {
     let nodes = context.client()?.list_nodes().await?.nodes;
-    output::show(context.format(), &nodes, || {
-        let mut table = Table::new(&[
-            "NODE",
-            "ADMISSION",
-            "SESSION",
-            "TTL",
-            "LEADS",
-            "PREPARES",
-            "LOAD",
-            "WEIGHT",
-            "LABELS",
-        ]);
-        for node in &nodes {
-            table.row([
-                node.spec.name.to_string(),
-                if node.revoked {
-                    "revoked".to_owned()
-                } else {
-                    word(&node.admission)
-                },
-                or_dash(node.session.map(|session| session.id)),
-                if node.session.is_some() {
-                    format!("{} ms", node.ttl_ms)
-                } else {
-                    "-".to_owned()
-                },
-                node.tenures.to_string(),
-                node.preparing.to_string(),
-                node.load.to_string(),
-                node.spec.weight.to_string(),
-                labels(node),
-            ]);
-        }
-        table
-    })?;
-    Ok(0)
-}
-
-fn labels(node: &NodeView) -> String {
-    node.spec
-        .labels
-        .iter()
-        .map(|(key, value)| format!("{key}={value}"))
-        .collect::<Vec<_>>()
-        .join(",")
+    context.print(&nodes, |nodes| {
+        Table::of(nodes)
+            .column("NODE", |node| &node.spec.name)
+            .column("ADMISSION", |node| match node.revoked {
+                true => "revoked".to_owned(),
+                false => word(&node.admission),
+            })
+            .column("SESSION", |node| or_dash(node.session.map(|key| key.id)))
+            .column("TTL", |node| {
+                or_dash(node.session.map(|_| format!("{} ms", node.ttl_ms)))
+            })
+            .column("LEADS", |node| node.tenures)
+            .column("PREPARES", |node| node.preparing)
+            .column("LOAD", |node| node.load)
+            .column("WEIGHT", |node| node.spec.weight)
+            .column("LABELS", |node| labels(&node.spec.labels, ","))
+            .print()
+    })
 }
 
 async fn find(client: &Client, name: &NodeName) -> anyhow::Result<NodeView> {
@@ -135,29 +108,20 @@ async fn find(client: &Client, name: &NodeName) -> anyhow::Result<NodeView> {
 async fn show(context: &Context, node: &str) -> anyhow::Result<u8> {
     let name = node_name(node)?;
     let node = find(&context.client()?, &name).await?;
-    if context.format() == Format::Json {
-        output::json(&node)?;
-        return Ok(0);
-    }
-    output::line(format!("name       {}", node.spec.name))?;
-    output::line(format!("admission  {}", word(&node.admission)))?;
-    output::line(format!(
-        "session    {}{}",
-        or_dash(node.session.map(|s| s.id)),
-        if node.revoked { " (revoked)" } else { "" }
-    ))?;
-    output::line(format!("ttl        {} ms", node.ttl_ms))?;
-    output::line(format!(
-        "leads      {} groups, load {}",
-        node.tenures, node.load
-    ))?;
-    output::line(format!("prepares   {} groups", node.preparing))?;
-    output::line(format!("weight     {}", node.spec.weight))?;
-    output::line(format!(
-        "labels     {}",
-        or_dash(Some(labels(&node)).filter(|labels| !labels.is_empty()))
-    ))?;
-    Ok(0)
+    let session = or_dash(node.session.map(|key| key.id));
+    let revoked = if node.revoked { " (revoked)" } else { "" };
+    let labels = labels(&node.spec.labels, ",");
+    let lines = [
+        format!("name       {}", node.spec.name),
+        format!("admission  {}", word(&node.admission)),
+        format!("session    {session}{revoked}"),
+        format!("ttl        {} ms", node.ttl_ms),
+        format!("leads      {} groups, load {}", node.tenures, node.load),
+        format!("prepares   {} groups", node.preparing),
+        format!("weight     {}", node.spec.weight),
+        format!("labels     {}", text_or_dash(&labels)),
+    ];
+    context.done_lines(&node, lines)
 }
 
 async fn admit(

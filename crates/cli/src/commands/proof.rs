@@ -10,7 +10,7 @@ use crate::context::{Context, group_name};
 use crate::exit::{Code, Failure};
 use crate::flags::shown;
 use crate::input;
-use crate::output::{self, Format};
+use crate::output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ProofArgs {
@@ -43,11 +43,7 @@ impl ProofArgs {
             Verb::Show { group } => {
                 let group = group_name(group)?;
                 let proof = context.client()?.prove_leader(&group).await?;
-                match context.format() {
-                    Format::Json => output::json(&serde_json::json!({ "proof": proof }))?,
-                    Format::Table => output::line(proof)?,
-                }
-                Ok(0)
+                context.done(&serde_json::json!({ "proof": proof }), &proof)
             }
             Verb::Verify { proof, keys } => {
                 let keys = match keys {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::context::{Context, group_name, node_name, word};
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, duration};
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash};
 
 /// How long the longest bar is.
 const BAR: u64 = 30;
@@ -275,7 +275,7 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
     let moves = preview.moves.len();
     if careful.dry_run {
         let ShardList { moves, effect, .. } = preview;
-        return show_preview(context, &Preview { moves, effect });
+        return context.print(&Preview { moves, effect }, print_preview);
     }
     let what = match &order {
         ShardOrder::Move { shard, from, to } => format!("Move {shard} from {from} to {to}"),
@@ -295,24 +295,17 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
     context.done(&done, &said)
 }
 
-fn show_preview(context: &Context, preview: &Preview) -> anyhow::Result<u8> {
-    if context.format() == Format::Json {
-        output::json(preview)?;
-        return Ok(0);
+fn print_preview(preview: &Preview) -> anyhow::Result<()> {
+    if preview.moves.is_empty() {
+        output::line("no replica moves")?;
+    } else {
+        Table::of(&preview.moves)
+            .column("SHARD", |moved| &moved.shard)
+            .column("FROM", |moved| or_dash(moved.from.as_ref()))
+            .column("TO", |moved| or_dash(moved.to.as_ref()))
+            .print()?;
     }
-    let mut table = Table::new(&["SHARD", "FROM", "TO"]);
-    for moved in &preview.moves {
-        let (from, to) = (or_dash(moved.from.as_ref()), or_dash(moved.to.as_ref()));
-        table.row([moved.shard.to_string(), from, to]);
-    }
-    match preview.moves.is_empty() {
-        true => output::line("no replica moves")?,
-        false => output::table(&table)?,
-    }
-    if let Some(effect) = &preview.effect {
-        output::line(effect)?;
-    }
-    Ok(0)
+    output::lines(&preview.effect)
 }
 
 async fn list_sets(context: &Context) -> anyhow::Result<u8> {
@@ -329,65 +322,51 @@ async fn list_sets(context: &Context) -> anyhow::Result<u8> {
         Err(error) if *error.kind() == ErrorKind::Invalid => Vec::new(),
         health => health?,
     };
-    if context.format() == Format::Json {
-        let (list, health) = (&list, &health[..]);
-        output::json(&Shown { list, health })?;
-        return Ok(0);
-    }
-    let mut sets = Table::new(&[
-        "SET",
-        "SHARDS",
-        "REPLICAS",
-        "SPREAD",
-        "MOVING",
-        "WITHOUT LEADER",
-        "SHORT OF REPLICAS",
-        "STUCK",
-    ]);
-    for set in &list.sets {
-        let health = health.iter().find(|it| it.set == set.set);
-        sets.row([
-            set.set.to_string(),
-            set.shards.to_string(),
-            set.spec.replicas.to_string(),
-            or_dash(set.spec.spread.as_ref()),
-            set.moving.to_string(),
-            set.unled.to_string(),
-            or_dash(health.map(|it| it.under_replicated)),
-            or_dash(health.map(|it| it.stuck)),
-        ]);
-    }
-    output::table(&sets)?;
-    output::line("")?;
-    output::table(&hosts(&list))?;
-    Ok(0)
+    let (list, health) = (&list, &health[..]);
+    context.print(&Shown { list, health }, |_| {
+        print_sets(list, health)?;
+        output::line("")?;
+        print_hosts(list)
+    })
 }
 
-fn hosts(list: &ShardList) -> Table {
+fn print_sets(list: &ShardList, health: &[SetHealth]) -> anyhow::Result<()> {
+    let count = |set: &GroupName, of: fn(&SetHealth) -> u32| {
+        or_dash(health.iter().find(|health| health.set == *set).map(of))
+    };
+    Table::of(&list.sets)
+        .column("SET", |set| &set.set)
+        .column("SHARDS", |set| set.shards)
+        .column("REPLICAS", |set| set.spec.replicas)
+        .column("SPREAD", |set| or_dash(set.spec.spread.as_ref()))
+        .column("MOVING", |set| set.moving)
+        .column("WITHOUT LEADER", |set| set.unled)
+        .column("SHORT OF REPLICAS", |set| {
+            count(&set.set, |health| health.under_replicated)
+        })
+        .column("STUCK", |set| count(&set.set, |health| health.stuck))
+        .print()
+}
+
+fn print_hosts(list: &ShardList) -> anyhow::Result<()> {
     let relative = |host: &ShardHostView| host.load * BAR / u64::from(host.weight.max(1));
     let most = list.hosts.iter().map(relative).max().unwrap_or(0).max(1);
-    let mut table = Table::new(&["NODE", "LABELS", "HOSTS", "LEADS", "LOAD", "FOR ITS WEIGHT"]);
-    for host in &list.hosts {
-        let labels = host.labels.iter();
-        let labels: Vec<_> = labels
-            .map(|(name, value)| format!("{name}={value}"))
-            .collect();
-        let bar = usize::try_from(relative(host) * BAR / most).unwrap_or(0);
-        let state = match (host.is_away, host.is_drained) {
-            (true, _) => " away",
-            (_, true) => " drained",
-            _ => "",
-        };
-        table.row([
-            host.node.to_string(),
-            labels.join(" "),
-            host.replicas.to_string(),
-            host.leads.to_string(),
-            host.load.to_string(),
-            format!("{}{state}", "█".repeat(bar)),
-        ]);
-    }
-    table
+    Table::of(&list.hosts)
+        .column("NODE", |host| &host.node)
+        .column("LABELS", |host| output::labels(&host.labels, " "))
+        .column("HOSTS", |host| host.replicas)
+        .column("LEADS", |host| host.leads)
+        .column("LOAD", |host| host.load)
+        .column("FOR ITS WEIGHT", |host| {
+            let bar = usize::try_from(relative(host) * BAR / most).unwrap_or(0);
+            let state = match (host.is_away, host.is_drained) {
+                (true, _) => " away",
+                (_, true) => " drained",
+                _ => "",
+            };
+            "█".repeat(bar) + state
+        })
+        .print()
 }
 
 async fn shards_of(context: &Context, set: &GroupName) -> anyhow::Result<Vec<ShardView>> {
@@ -403,45 +382,33 @@ fn unknown(set: &GroupName) -> Failure {
     unknown.with_hint("`quorate shards list` lists all sets")
 }
 
-/// The node that leads, and the other replicas.
-fn replicas(shard: &ShardView) -> (String, String) {
-    let leads = |replica: &&ReplicaView| replica.status == ReplicaStatus::Leads;
-    let leader = shard.replicas.iter().find(leads);
+fn leads(replica: &&ReplicaView) -> bool {
+    replica.status == ReplicaStatus::Leads
+}
+
+fn other_replicas(shard: &ShardView) -> String {
     let others = shard.replicas.iter().filter(|replica| !leads(replica));
     let shown = others.map(|replica| match replica.status {
         ReplicaStatus::Ready => replica.node.to_string(),
         status => format!("{} ({})", replica.node, word(&status)),
     });
-    let leader = or_dash(leader.map(|replica| &replica.node));
-    (leader, shown.collect::<Vec<_>>().join(" "))
+    output::join(shown, " ")
 }
 
 async fn list_shards(context: &Context, set: &GroupName) -> anyhow::Result<u8> {
     let shards = shards_of(context, set).await?;
-    output::show(context.format(), &shards, || {
-        let headings = [
-            "SHARD",
-            "SLOTS",
-            "LOAD",
-            "LEADER",
-            "OTHER REPLICAS",
-            "WAITS FOR",
-        ];
-        let mut table = Table::new(&headings);
-        for shard in &shards {
-            let (leader, others) = replicas(shard);
-            table.row([
-                shard.shard.to_string(),
-                shard.slots.to_string(),
-                shard.load.to_string(),
-                leader,
-                others,
-                or_dash(shard.waits_for.as_ref()),
-            ]);
-        }
-        table
-    })?;
-    Ok(0)
+    context.print(&shards, |shards| {
+        Table::of(shards)
+            .column("SHARD", |shard| &shard.shard)
+            .column("SLOTS", |shard| shard.slots)
+            .column("LOAD", |shard| shard.load)
+            .column("LEADER", |shard| {
+                or_dash(shard.replicas.iter().find(leads).map(|leader| &leader.node))
+            })
+            .column("OTHER REPLICAS", other_replicas)
+            .column("WAITS FOR", |shard| or_dash(shard.waits_for.as_ref()))
+            .print()
+    })
 }
 
 async fn show(context: &Context, name: &GroupName) -> anyhow::Result<u8> {
@@ -450,19 +417,15 @@ async fn show(context: &Context, name: &GroupName) -> anyhow::Result<u8> {
         let unknown = Failure::new(Code::NotFound, format!("there is no shard `{name}`"));
         unknown.with_hint("`quorate shards list SET` lists the shards of a set")
     })?;
-    if context.format() == Format::Json {
-        output::json(&shard)?;
-        return Ok(0);
-    }
-    output::line(format!("shard      {}", shard.shard))?;
-    output::line(format!("slots      {}", shard.slots))?;
-    output::line(format!("load       {}", shard.load))?;
-    output::line(format!("waits for  {}", or_dash(shard.waits_for.as_ref())))?;
-    output::line("")?;
-    let mut table = Table::new(&["NODE", "STATUS"]);
-    for replica in &shard.replicas {
-        table.row([replica.node.to_string(), word(&replica.status)]);
-    }
-    output::table(&table)?;
-    Ok(0)
+    context.print(&shard, |shard| {
+        output::line(format!("shard      {}", shard.shard))?;
+        output::line(format!("slots      {}", shard.slots))?;
+        output::line(format!("load       {}", shard.load))?;
+        output::line(format!("waits for  {}", or_dash(shard.waits_for.as_ref())))?;
+        output::line("")?;
+        Table::of(&shard.replicas)
+            .column("NODE", |replica| &replica.node)
+            .column("STATUS", |replica| word(&replica.status))
+            .print()
+    })
 }

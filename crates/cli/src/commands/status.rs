@@ -488,11 +488,7 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
     if timing.version == 0 {
         return Ok(());
     }
-    let succession: Vec<String> = timing
-        .succession
-        .iter()
-        .map(|id| name(status, *id))
-        .collect();
+    let succession = timing.succession.iter().map(|id| name(status, *id));
     output::paragraph(format!(
         "heartbeats every {}. If the leader is lost, the others stand for election in this order,",
         ms(timing.heartbeat_interval_us)
@@ -500,17 +496,8 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
     output::line(format!(
         "each after its detection timeout and {} later than the one before: {}",
         ms(timing.gap_us),
-        succession.join(", "),
+        output::join(succession, ", "),
     ))?;
-    let mut table = Table::new(&[
-        "VOTER",
-        "DETECTION",
-        "ROUND TRIP",
-        "DEVIATION",
-        "RECENT WORST",
-        "LOST",
-        "TIMEOUT SET BY",
-    ]);
     let leads = |voter: &&VoterTiming| Some(voter.id) == status.leader;
     // In the leader's own entry, `worst_us` is how long a quorum took.
     let quorum_us = timing
@@ -518,29 +505,29 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
         .iter()
         .find(leads)
         .map_or(0, |own| own.worst_us);
-    for voter in &timing.voters {
-        // The leader's own timeout applies only once it follows.
-        let is_leader = leads(&voter);
+    let because = |voter: &VoterTiming| {
         let usual_us = voter.round_trip_us + 4 * voter.deviation_us;
-        let because = match voter.detection_timeout_us {
-            _ if is_leader => "(it leads)",
+        match voter.detection_timeout_us {
+            // The leader's own timeout applies only once it follows.
+            _ if leads(&voter) => "(it leads)",
             at if at <= timing.detection_min_us => "the configured minimum",
             at if at >= timing.detection_max_us => "the configured maximum",
             at if at < 2 * usual_us + 10_000 => "its round trips",
             at if at < 2 * quorum_us + 10_000 => "a recent slow answer of a quorum",
             _ => "a recent stall or a slower voter",
-        };
-        table.row([
-            name(status, voter.id),
-            ms(voter.detection_timeout_us),
-            ms(voter.round_trip_us),
-            ms(voter.deviation_us),
-            ms(voter.worst_us),
-            format!("{:.2} %", f64::from(voter.loss_ppm) / 10_000.0),
-            because.to_owned(),
-        ]);
-    }
-    output::table(&table)
+        }
+    };
+    Table::of(&timing.voters)
+        .column("VOTER", |voter| name(status, voter.id))
+        .column("DETECTION", |voter| ms(voter.detection_timeout_us))
+        .column("ROUND TRIP", |voter| ms(voter.round_trip_us))
+        .column("DEVIATION", |voter| ms(voter.deviation_us))
+        .column("RECENT WORST", |voter| ms(voter.worst_us))
+        .column("LOST", |voter| {
+            format!("{:.2} %", f64::from(voter.loss_ppm) / 10_000.0)
+        })
+        .column("TIMEOUT SET BY", because)
+        .print()
 }
 
 #[derive(Clone, Debug, clap::Args)]

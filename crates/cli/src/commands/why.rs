@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::audit;
 use crate::context::{Context, group_name, word};
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct WhyArgs {
@@ -20,16 +20,10 @@ impl WhyArgs {
         let client = context.client()?;
         let why = client.explain_group(&group).await?;
         let recorded = audit::about_group(&client, &group).await;
-        match context.format() {
-            Format::Json => output::json(&Answer { why, recorded })?,
-            Format::Table => {
-                print(&why)?;
-                if let Some(recorded) = recorded {
-                    print_recorded(&group, &recorded)?;
-                }
-            }
-        }
-        Ok(0)
+        context.print(&Answer { why, recorded }, |Answer { why, recorded }| {
+            print(why)?;
+            (recorded.iter()).try_for_each(|recorded| print_recorded(&group, recorded))
+        })
     }
 }
 
@@ -52,10 +46,7 @@ fn print_recorded(group: &GroupName, recorded: &[audit::Line]) -> anyhow::Result
             "{earlier} earlier changes: quorate audit group {group}"
         ))?;
     }
-    for line in &recorded[earlier..] {
-        output::line(line.text())?;
-    }
-    Ok(())
+    output::lines(recorded[earlier..].iter().map(audit::Line::text))
 }
 
 fn print(why: &Explanation) -> anyhow::Result<()> {
@@ -81,48 +72,36 @@ fn print(why: &Explanation) -> anyhow::Result<()> {
         }
     }
     if !why.contenders.is_empty() {
-        let mut table = Table::new(&["NODE", "HOLDER", "ELIGIBLE", "PRIORITY", "VERDICT"]);
-        for contender in &why.contenders {
-            let yes = |is| if is { "yes" } else { "no" }.to_owned();
-            table.row([
-                contender.node.to_string(),
-                yes(contender.holder),
-                yes(contender.eligible),
-                contender.priority.to_string(),
-                contender.verdict.clone(),
-            ]);
-        }
+        let yes = |is| if is { "yes" } else { "no" };
         output::line("")?;
-        output::table(&table)?;
+        Table::of(&why.contenders)
+            .column("NODE", |contender| &contender.node)
+            .column("HOLDER", |contender| yes(contender.holder))
+            .column("ELIGIBLE", |contender| yes(contender.eligible))
+            .column("PRIORITY", |contender| contender.priority)
+            .column("VERDICT", |contender| &contender.verdict)
+            .print()?;
     }
     if !why.history.is_empty() {
-        let mut table = Table::new(&[
-            "TENURE",
-            "TOKEN",
-            "NODE",
-            "LASTED",
-            "ENDED AGO",
-            "ENDED AT (UTC)",
-            "ENDED BY",
-        ]);
         let now = crate::clock::wall();
-        for past in &why.history {
-            let ago_ms = why.cluster_time_ms.saturating_sub(past.ended_ms);
-            table.row([
-                past.number.to_string(),
-                past.token.to_string(),
-                or_dash(past.node.as_ref()),
-                seconds(past.ended_ms.saturating_sub(past.began_ms)),
-                seconds(ago_ms),
-                super::approvals::at(now.0.saturating_sub(ago_ms)),
-                match past.revoked_for {
-                    Some(why) => format!("{}, revoked: {}", word(&past.cause), word(&why)),
-                    None => word(&past.cause),
-                },
-            ]);
-        }
+        let ago_ms = |ended_ms| why.cluster_time_ms.saturating_sub(ended_ms);
         output::line("")?;
-        output::table(&table)?;
+        Table::of(&why.history)
+            .column("TENURE", |past| past.number)
+            .column("TOKEN", |past| past.token)
+            .column("NODE", |past| or_dash(past.node.as_ref()))
+            .column("LASTED", |past| {
+                seconds(past.ended_ms.saturating_sub(past.began_ms))
+            })
+            .column("ENDED AGO", |past| seconds(ago_ms(past.ended_ms)))
+            .column("ENDED AT (UTC)", |past| {
+                super::approvals::at(now.0.saturating_sub(ago_ms(past.ended_ms)))
+            })
+            .column("ENDED BY", |past| match past.revoked_for {
+                Some(why) => format!("{}, revoked: {}", word(&past.cause), word(&why)),
+                None => word(&past.cause),
+            })
+            .print()?;
         // Who deposed the holder and why does not fit into the table.
         for past in &why.history {
             for report in &past.fault_reports {

@@ -16,7 +16,7 @@ use crate::commands::snapshot::Aside;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::input;
-use crate::output::{self, Format};
+use crate::output;
 
 /// How long the other servers may take to vouch for a new key.
 const ENDORSEMENT_TIME: Duration = Duration::from_secs(3);
@@ -94,16 +94,12 @@ pub(super) async fn follow(
             }
         }
         if let Some(seen) = witness.seen.as_ref().filter(|_| checked > 0) {
-            let all = context.endpoints().len();
-            match context.format() {
-                Format::Json => output::json_line(
-                    &json!({ "items": seen.size, "checked": checked, "servers": all }),
-                )?,
-                Format::Table => output::line(format!(
-                    "{} items, and nothing before them was changed; checked {checked} of {all} servers",
-                    seen.size
-                ))?,
-            }
+            let (items, all) = (seen.size, context.endpoints().len());
+            let said = format!(
+                "{items} items, and nothing before them was changed; checked {checked} of {all} servers"
+            );
+            let counts = json!({ "items": items, "checked": checked, "servers": all });
+            context.event(&counts, &said)?;
         }
         match every {
             Some(every) => tokio::time::sleep(every).await,

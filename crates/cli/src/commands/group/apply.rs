@@ -13,7 +13,7 @@ use crate::context::{Context, group_name};
 use crate::exit::Failure;
 use crate::flags::Careful;
 use crate::input::read_text;
-use crate::output::{self, Format};
+use crate::output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ApplyArgs {
@@ -75,27 +75,23 @@ impl ApplyArgs {
                 updated.inspect_err(|_| output::note(format!("note: stopped after creating {} groups and updating {done} of {}; apply the file again for the rest", create.len(), plan.update.len())))?;
             }
         }
-        match context.format() {
-            Format::Json => output::json(&plan)?,
-            Format::Table => {
-                let would = if self.careful.dry_run {
-                    "would be "
-                } else {
-                    ""
-                };
-                for (what, names) in [("created", &plan.create), ("updated", &plan.update)] {
-                    for name in names {
-                        output::line(format!("{name} {would}{what}"))?;
-                    }
+        context.print(&plan, |plan| {
+            let would = if self.careful.dry_run {
+                "would be "
+            } else {
+                ""
+            };
+            for (what, names) in [("created", &plan.create), ("updated", &plan.update)] {
+                for name in names {
+                    output::line(format!("{name} {would}{what}"))?;
                 }
-                let (created, updated) = (plan.create.len(), plan.update.len());
-                output::line(format!(
-                    "{created} {would}created, {updated} {would}updated, {} unchanged",
-                    plan.unchanged
-                ))?;
             }
-        }
-        Ok(0)
+            let (created, updated) = (plan.create.len(), plan.update.len());
+            output::line(format!(
+                "{created} {would}created, {updated} {would}updated, {} unchanged",
+                plan.unchanged
+            ))
+        })
     }
 
     fn read(&self) -> anyhow::Result<Vec<(GroupName, GroupSpec)>> {

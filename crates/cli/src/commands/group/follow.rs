@@ -35,45 +35,37 @@ impl WatchArgs {
         let client = context.client()?;
         output::exit_when_unread();
         let mut watching = Watching::start(&client, &self.prefix);
-        let json = context.format() == Format::Json;
         loop {
-            let change = watching.next().await.context("watch groups")?;
-            let text = match (&change, json) {
-                (Change::Synced { revision, .. }, false) => {
-                    let states: Vec<String> = watching.follower().states().map(describe).collect();
-                    let count = states.len();
-                    output::lines(states)?;
-                    format!("-- {count} groups as of revision {revision}; changes follow")
-                }
-                (Change::Synced { revision, .. }, true) => {
-                    for state in watching.follower().states() {
-                        output::json_line(&Line::Group(state))?;
+            match watching.next().await.context("watch groups")? {
+                Change::Synced { revision, .. } => {
+                    let states = || watching.follower().states();
+                    match context.format() {
+                        Format::Json => {
+                            states()
+                                .try_for_each(|state| output::json_line(&Line::Group(state)))?;
+                        }
+                        Format::Table => output::lines(states().map(describe))?,
                     }
-                    let groups = watching.follower().states().count();
-                    serde_json::to_string(&Line::Synced {
-                        revision: revision.0,
-                        groups,
-                    })?
+                    let (revision, groups) = (revision.0, states().count());
+                    let said =
+                        format!("-- {groups} groups as of revision {revision}; changes follow");
+                    context.event(&Line::Synced { revision, groups }, &said)?;
                 }
-                (Change::Group { state, moved }, false) => match moved {
-                    Some(moved) if moved.from.is_some() => {
-                        format!("{} (gap {})", describe(state), human(moved.gap))
+                Change::Group { state, moved } => {
+                    let mut said = describe(&state);
+                    if let Some(moved) = moved.filter(|moved| moved.from.is_some()) {
+                        said += &format!(" (gap {})", human(moved.gap));
                     }
-                    _ => describe(state),
-                },
-                (Change::Deleted(state), false) => format!("{} deleted", state.name),
-                (Change::Resync(_), false) => {
-                    "-- fell behind, or lost its server; the current state follows".to_owned()
+                    context.event(&Line::Group(&state), &said)?;
                 }
-                (Change::Group { state, .. }, true) => serde_json::to_string(&Line::Group(state))?,
-                (Change::Deleted(state), true) => serde_json::to_string(&Line::Deleted(state))?,
-                (Change::Resync(reason), true) => serde_json::to_string(&Line::Resync { reason })?,
-            };
-            output::line(if json {
-                output::escape_json(&text)
-            } else {
-                text
-            })?;
+                Change::Deleted(state) => {
+                    context.event(&Line::Deleted(&state), &format!("{} deleted", state.name))?;
+                }
+                Change::Resync(reason) => {
+                    let said = "-- fell behind, or lost its server; the current state follows";
+                    context.event(&Line::Resync { reason: &reason }, said)?;
+                }
+            }
         }
     }
 }

@@ -126,11 +126,10 @@ impl GetArgs {
             return Ok(0);
         }
         let found = self.found(&answer, encoding);
-        match (context.format(), self.count_only) {
-            (Format::Json, _) => output::json(&found)?,
-            (Format::Table, true) => output::line(found.count.to_string())?,
-            (Format::Table, false) => output::table(&Pair::table(&found.pairs))?,
-        }
+        context.print(&found, |found| match self.count_only {
+            true => output::line(found.count.to_string()),
+            false => Pair::print(&found.pairs),
+        })?;
         if found.more && context.format() == Format::Table {
             let all = count_of(found.count, "key");
             output::note(format!(

@@ -14,7 +14,7 @@ use super::{Pair, count_of};
 use crate::context::Context;
 use crate::exit::Code;
 use crate::input::read_text;
-use crate::output::{self, Format};
+use crate::output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct TxnArgs {
@@ -74,10 +74,7 @@ impl TxnArgs {
         let request = script.request(encoding)?;
         let has_else = !request.failure.is_empty();
         let outcome = outcome(kv.txn(request).await?, encoding);
-        match context.format() {
-            Format::Json => output::json(&outcome)?,
-            Format::Table => print(&outcome)?,
-        }
+        context.print(&outcome, print)?;
         if outcome.succeeded || has_else {
             return Ok(0);
         }
@@ -125,17 +122,17 @@ fn print(outcome: &Outcome) -> anyhow::Result<()> {
             Done::Get { pairs, count, .. } if pairs.is_empty() => {
                 output::line(format!("get: {}", count_of(*count, "key")))?;
             }
-            Done::Get { pairs, .. } => output::table(&Pair::table(pairs))?,
+            Done::Get { pairs, .. } => Pair::print(pairs)?,
             Done::Put { previous } => {
                 output::line("put")?;
                 if let Some(previous) = previous {
-                    output::table(&Pair::table([previous]))?;
+                    Pair::print([previous])?;
                 }
             }
             Done::Del { deleted, previous } => {
                 output::line(format!("deleted {}", count_of(*deleted, "key")))?;
                 if !previous.is_empty() {
-                    output::table(&Pair::table(previous))?;
+                    Pair::print(previous)?;
                 }
             }
             Done::Txn(inner) => print(inner)?,

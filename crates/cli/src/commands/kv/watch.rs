@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::encoding::{Encoding, Field};
 use super::{Pair, RangeArgs};
 use crate::context::Context;
-use crate::output::{self, Format};
+use crate::output;
 use crate::signals::StopSignals;
 
 pub(super) const EXAMPLES: &str = "\
@@ -85,16 +85,12 @@ impl WatchArgs {
             no_deletes: self.only == Some(Only::Puts),
             ..WatchOptions::of(self.range.range(encoding)?)
         };
-        let json = context.format() == Format::Json;
         let mut stop = StopSignals::listen()?;
         let mut left = self.changes.unwrap_or(u64::MAX);
         let mut watch = kv.watch(options).await?;
         let watching_from = watch.start_revision();
-        if json {
-            output::json_line(&Begun { watching_from })?;
-        } else {
-            output::line(format!("-- changes from revision {watching_from} on"))?;
-        }
+        let said = format!("-- changes from revision {watching_from} on");
+        context.event(&Begun { watching_from }, &said)?;
         while left > 0 {
             let event = tokio::select! {
                 event = watch.next() => event,
@@ -109,11 +105,7 @@ impl WatchArgs {
                 .take(usize::try_from(left).unwrap_or(usize::MAX))
             {
                 let change = Change::of(event, encoding);
-                if json {
-                    output::json_line(&change)?;
-                } else {
-                    output::line(change.sentence())?;
-                }
+                context.event(&change, &change.sentence())?;
                 left -= 1;
             }
         }

@@ -12,7 +12,7 @@ use super::{Pair, RangeArgs, count_of, lease_id};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
-use crate::output::{self, Format};
+use crate::output;
 
 pub(super) const PUT_EXAMPLES: &str = "\
 Examples:
@@ -93,18 +93,10 @@ impl PutArgs {
             revision: revision_of(answer.header.as_ref()),
             previous: answer.prev_kv.map(|pair| Pair::of(&pair, encoding)),
         };
-        if context.format() == Format::Json {
-            output::json(&written)?;
-            return Ok(0);
-        }
-        output::line(format!(
-            "put `{}` at revision {}",
-            self.at, written.revision
-        ))?;
-        if let Some(previous) = &written.previous {
-            output::table(&Pair::table([previous]))?;
-        }
-        Ok(0)
+        context.print(&written, |Written { revision, previous }| {
+            output::line(format!("put `{}` at revision {revision}", self.at))?;
+            previous.iter().try_for_each(|pair| Pair::print([pair]))
+        })
     }
 }
 
@@ -174,16 +166,14 @@ impl DelArgs {
             deleted: answer.deleted,
             previous: previous.map(|pair| Pair::of(pair, encoding)).collect(),
         };
-        if context.format() == Format::Json {
-            output::json(&deleted)?;
-            return Ok(0);
-        }
-        let count = count_of(deleted.deleted, "key");
-        output::line(format!("deleted {count} at revision {}", deleted.revision))?;
-        if !deleted.previous.is_empty() {
-            output::table(&Pair::table(&deleted.previous))?;
-        }
-        Ok(0)
+        context.print(&deleted, |deleted| {
+            let count = count_of(deleted.deleted, "key");
+            output::line(format!("deleted {count} at revision {}", deleted.revision))?;
+            if !deleted.previous.is_empty() {
+                Pair::print(&deleted.previous)?;
+            }
+            Ok(())
+        })
     }
 }
 

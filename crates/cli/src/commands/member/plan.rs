@@ -11,8 +11,8 @@ use crate::commands::status::{ask_members, name};
 use crate::context::Context;
 use crate::exit::Failure;
 use crate::input::{List, words};
-use crate::output::{self, Format, Table, or_dash};
-use crate::plan::{Between, Outage, Plan, ShapePlan};
+use crate::output::{self, Table, or_dash};
+use crate::plan::{BestLeader, Outage, Plan};
 
 /// The largest number of voters.
 const VOTERS_MAX: usize = 7;
@@ -41,11 +41,7 @@ impl PlanArgs {
         }
         let voters = Some(voters).filter(|voters| !voters.is_empty());
         let plan = Plan::new(&statuses, voters).expect("ask_members fails if nobody answers");
-        match context.format() {
-            Format::Json => output::json(&plan)?,
-            Format::Table => print(&plan, status)?,
-        }
-        Ok(0)
+        context.print(&plan, |plan| print(plan, status))
     }
 }
 
@@ -82,53 +78,46 @@ fn outage(outage: Outage) -> String {
 }
 
 fn print(plan: &Plan, status: &ServerStatus) -> anyhow::Result<()> {
-    let mut table = Table::new(&["SERVERS", "ROUND TRIP", "RECENT WORST", "MEASURED"]);
-    for Between { a, b, measured } in &plan.round_trips {
-        table.row([
-            format!("{} - {}", name(status, *a), name(status, *b)),
-            or_dash(measured.map(|of| ms(of.typical_us))),
-            or_dash(measured.map(|of| ms(of.worst_us))),
-            match measured {
+    let name = |id| name(status, id);
+    if !plan.round_trips.is_empty() {
+        Table::of(&plan.round_trips)
+            .column("SERVERS", |row| {
+                format!("{} - {}", name(row.a), name(row.b))
+            })
+            .column("ROUND TRIP", |row| {
+                or_dash(row.measured.map(|of| ms(of.typical_us)))
+            })
+            .column("RECENT WORST", |row| {
+                or_dash(row.measured.map(|of| ms(of.worst_us)))
+            })
+            .column("MEASURED", |row| match row.measured {
                 None => "never".to_owned(),
                 Some(of) if of.is_old => format!("{} s ago: old", of.age_ms / 1_000),
                 Some(of) => format!("{} s ago", of.age_ms / 1_000),
-            },
-        ]);
-    }
-    if !plan.round_trips.is_empty() {
-        output::table(&table)?;
+            })
+            .print()?;
         output::line("")?;
     }
-    let mut table = Table::new(&[
-        "QUORUMS",
-        "MAY LOSE",
-        "ANY REGION",
-        "COMMIT",
-        "BEST LEADER",
-        "LEADER LOST",
-        "ITS REGION LOST",
-    ]);
-    for of in &plan.shapes {
-        let now = if of.is_current { " (now)" } else { "" };
-        table.row([
-            format!("{}{now}", shown(of.shape)),
-            format!("{} / {}", of.losses_to_commit, of.losses_to_elect),
-            or_dash(of.regions_needed.as_ref().map(|needed| {
-                let survives = if needed.is_empty() { "yes" } else { "no" };
-                survives.to_owned()
-            })),
-            or_dash(of.commit_us.map(ms)),
-            or_dash(
-                of.best
-                    .map(|best| format!("{}: {}", name(status, best.id), ms(best.commit_us))),
-            ),
-            outage(of.leader_lost),
-            or_dash(of.region_lost.map(outage)),
-        ]);
-    }
-    output::table(&table)?;
+    let best = |best: BestLeader| format!("{}: {}", name(best.id), ms(best.commit_us));
+    Table::of(&plan.shapes)
+        .column("QUORUMS", |of| {
+            shown(of.shape) + if of.is_current { " (now)" } else { "" }
+        })
+        .column("MAY LOSE", |of| {
+            format!("{} / {}", of.losses_to_commit, of.losses_to_elect)
+        })
+        .column("ANY REGION", |of| match &of.regions_needed {
+            None => "-",
+            Some(needed) if needed.is_empty() => "yes",
+            Some(_) => "no",
+        })
+        .column("COMMIT", |of| or_dash(of.commit_us.map(ms)))
+        .column("BEST LEADER", |of| or_dash(of.best.map(best)))
+        .column("LEADER LOST", |of| outage(of.leader_lost))
+        .column("ITS REGION LOST", |of| or_dash(of.region_lost.map(outage)))
+        .print()?;
     let leader = match plan.leader {
-        Some(leader) => format!("under today's leader, {}", name(status, leader)),
+        Some(leader) => format!("under today's leader, {}", name(leader)),
         None if status.leader.is_none() => "there is no leader now".to_owned(),
         None => "today's leader is not among these voters".to_owned(),
     };
@@ -139,31 +128,14 @@ fn print(plan: &Plan, status: &ServerStatus) -> anyhow::Result<()> {
         "LOST: how long writes stop if the first in line takes over - if the slowest voter does.",
     ])?;
     if !plan.silent.is_empty() {
-        let silent: Vec<String> = plan.silent.iter().map(|id| name(status, *id)).collect();
+        let silent = output::join(plan.silent.iter().copied().map(name), ", ");
         output::line(format!(
-            "NOT ANSWERING NOW: {}. MAY LOSE assumes that all voters are up.",
-            silent.join(", ")
+            "NOT ANSWERING NOW: {silent}. MAY LOSE assumes that all voters are up."
         ))?;
     }
-    for of in &plan.shapes {
-        needed(of)?;
-    }
-    Ok(())
-}
-
-/// Prints the regions that a shape cannot lose.
-fn needed(of: &ShapePlan) -> anyhow::Result<()> {
-    let Some(needed) = of
-        .regions_needed
-        .as_ref()
-        .filter(|needed| !needed.is_empty())
-    else {
-        return Ok(());
-    };
-    let needed: Vec<&str> = needed.iter().map(String::as_str).collect();
-    output::line(format!(
-        "{} does not survive the loss of {}",
-        shown(of.shape),
-        needed.join(", nor of ")
-    ))
+    output::lines(plan.shapes.iter().filter_map(|of| {
+        let needed = of.regions_needed.as_ref()?;
+        let (shape, regions) = (shown(of.shape), output::join(needed, ", nor of "));
+        (!needed.is_empty()).then(|| format!("{shape} does not survive the loss of {regions}"))
+    }))
 }

@@ -44,59 +44,36 @@ pub(super) fn summary(operation: &OperationDetail) -> String {
 
 pub(super) async fn list(context: &Context) -> anyhow::Result<u8> {
     let found = context.client()?.describe_operations(None).await?;
-    output::show(context.format(), &found.operations, || {
-        let headings = [
-            "NUMBER",
-            "OPERATION",
-            "STATUS",
-            "DONE",
-            "BY",
-            "BEGUN (UTC)",
-            "SKIPPED",
-        ];
-        let mut table = Table::new(&headings);
-        for operation in &found.operations {
-            let view = &operation.view;
-            table.row([
-                view.number.to_string(),
-                view.title.clone(),
-                status(operation),
-                format!("{} of {}", operation.steps_succeeded, view.steps),
-                view.by.to_string(),
-                approvals::at(view.at_ms),
-                operation.steps_skipped.to_string(),
-            ]);
-        }
-        table
-    })?;
-    Ok(0)
+    context.print(&found.operations, |operations| {
+        Table::of(operations)
+            .column("NUMBER", |op| op.view.number)
+            .column("OPERATION", |op| &op.view.title)
+            .column("STATUS", status)
+            .column("DONE", |op| {
+                format!("{} of {}", op.steps_succeeded, op.view.steps)
+            })
+            .column("BY", |op| &op.view.by)
+            .column("BEGUN (UTC)", |op| approvals::at(op.view.at_ms))
+            .column("SKIPPED", |op| op.steps_skipped)
+            .print()
+    })
 }
 
 /// Scripts wait for an agent by looking for its name here, so those that are away are only notes.
 pub(super) async fn agents(context: &Context, all: bool) -> anyhow::Result<u8> {
     let found = context.client()?.describe_operations(None).await?;
     let (shown, away): (Vec<_>, Vec<_>) = found.agents.iter().partition(|it| all || it.is_present);
-    output::show(context.format(), &shown, || {
-        let mut table = Table::new(&["NODE", "LABELS", "COMMANDS", "STATE"]);
-        for agent in &shown {
-            let labels = agent.view.labels.iter();
-            let labels: Vec<_> = labels
-                .map(|(name, value)| format!("{name}={value}"))
-                .collect();
-            let commands: Vec<_> = agent.view.commands.iter().cloned().collect();
-            let state = match (&agent.unavailable, &agent.health) {
+    context.print(&shown, |shown| {
+        Table::of(shown)
+            .column("NODE", |agent| &agent.view.node)
+            .column("LABELS", |agent| output::labels(&agent.view.labels, " "))
+            .column("COMMANDS", |agent| output::join(&agent.view.commands, " "))
+            .column("STATE", |agent| match (&agent.unavailable, &agent.health) {
                 (Some(why), _) => format!("unavailable: {why}"),
                 (None, NodeHealth::Passing) => "healthy".to_owned(),
                 (None, _) => "no health command".to_owned(),
-            };
-            table.row([
-                agent.view.node.to_string(),
-                labels.join(" "),
-                commands.join(" "),
-                state,
-            ]);
-        }
-        table
+            })
+            .print()
     })?;
     if !away.is_empty() {
         output::note(format!(
@@ -128,10 +105,10 @@ pub(super) async fn operation(
         _ => {
             output::line(summary(&operation))?;
             if !operation.excluded.is_empty() {
-                let nodes: Vec<_> = operation.excluded.iter().map(|it| it.as_str()).collect();
-                output::line(format!("not counted as unavailable: {}", nodes.join(", ")))?;
+                let nodes = output::join(&operation.excluded, ", ");
+                output::line(format!("not counted as unavailable: {nodes}"))?;
             }
-            output::table(&table(&steps))?;
+            print_steps(&steps)?;
             let shown = steps
                 .iter()
                 .filter(|(_, it)| step.is_some() || it.view.status == StepStatus::Failed);
@@ -143,44 +120,27 @@ pub(super) async fn operation(
     Ok(0)
 }
 
-fn table(steps: &[(usize, &StepDetail)]) -> Table {
-    let headings = [
-        "STEP",
-        "STAGE",
-        "ON",
-        "COMMAND",
-        "STATUS",
-        "TRIES",
-        "BEGUN (UTC)",
-        "TOOK",
-        "SAID",
-    ];
-    let mut table = Table::new(&headings);
-    for (at, step) in steps {
-        let view = &step.view;
-        let took = step
-            .began_ms
-            .zip(step.ended_ms)
-            .filter(|_| view.status != StepStatus::Running);
-        table.row([
-            at.to_string(),
-            view.stage.clone(),
-            view.node
-                .as_ref()
-                .map_or_else(|| place(&view.step.on), ToString::to_string),
-            words(&view.step),
-            word(&view.status),
-            view.attempt.to_string(),
-            or_dash(step.began_ms.map(approvals::at)),
-            or_dash(
-                took.map(|(began, ended)| {
-                    human(Duration::from_millis(ended.saturating_sub(began)))
-                }),
-            ),
-            view.said.clone(),
-        ]);
-    }
-    table
+fn print_steps(steps: &[(usize, &StepDetail)]) -> anyhow::Result<()> {
+    let took = |step: &StepDetail| {
+        let ms = step.ended_ms?.saturating_sub(step.began_ms?);
+        (step.view.status != StepStatus::Running).then(|| human(Duration::from_millis(ms)))
+    };
+    Table::of(steps)
+        .column("STEP", |(at, _)| at)
+        .column("STAGE", |(_, step)| &step.view.stage)
+        .column("ON", |(_, step)| match &step.view.node {
+            Some(node) => node.to_string(),
+            None => place(&step.view.step.on),
+        })
+        .column("COMMAND", |(_, step)| words(&step.view.step))
+        .column("STATUS", |(_, step)| word(&step.view.status))
+        .column("TRIES", |(_, step)| step.view.attempt)
+        .column("BEGUN (UTC)", |(_, step)| {
+            or_dash(step.began_ms.map(approvals::at))
+        })
+        .column("TOOK", |(_, step)| or_dash(took(step)))
+        .column("SAID", |(_, step)| &step.view.said)
+        .print()
 }
 
 fn print_output(at: usize, step: &StepDetail) -> anyhow::Result<()> {

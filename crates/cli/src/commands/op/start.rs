@@ -228,26 +228,19 @@ fn check_counts(plan: &OperationPlan) -> Result<(), Failure> {
 }
 
 fn preview(context: &Context, plan: &OperationPlan, pacing: &PacingArgs) -> anyhow::Result<u8> {
-    output::show(context.format(), &file::Shown { plan, pacing }, || {
-        let mut table = Table::new(&["STEP", "STAGE", "ON", "COMMAND", "FIRST"]);
-        let steps = plan
-            .stages
-            .iter()
-            .flat_map(|stage| stage.steps.iter().map(move |step| (stage, step)));
-        for (at, (stage, step)) in steps.enumerate() {
-            table.row([
-                at.to_string(),
-                stage.name.clone(),
-                place(&step.on),
-                words(step),
-                match &step.after {
-                    StepCondition::Nothing => "-".to_owned(),
-                    StepCondition::Drained => "it hands over all that it leads".to_owned(),
-                    StepCondition::Follows(group) => format!("another node leads {group}"),
-                },
-            ]);
-        }
-        table
-    })?;
-    Ok(0)
+    let stages = plan.stages.iter();
+    let steps = stages.flat_map(|stage| stage.steps.iter().map(move |step| (stage, step)));
+    context.print(&file::Shown { plan, pacing }, |_| {
+        Table::of(steps.enumerate())
+            .column("STEP", |(at, _)| at)
+            .column("STAGE", |(_, (stage, _))| &stage.name)
+            .column("ON", |(_, (_, step))| place(&step.on))
+            .column("COMMAND", |(_, (_, step))| words(step))
+            .column("FIRST", |(_, (_, step))| match &step.after {
+                StepCondition::Nothing => "-".to_owned(),
+                StepCondition::Drained => "it hands over all that it leads".to_owned(),
+                StepCondition::Follows(group) => format!("another node leads {group}"),
+            })
+            .print()
+    })
 }

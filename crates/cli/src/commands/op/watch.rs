@@ -12,7 +12,6 @@ use super::show::summary;
 use super::{find, words};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::output::{self, Format};
 
 const INTERVAL: Duration = Duration::from_millis(300);
 
@@ -71,13 +70,8 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
             if told.get(&at) == Some(&news) {
                 continue;
             }
-            match context.format() {
-                Format::Table => output::line(format!("step {at}: {news}"))?,
-                Format::Json => output::json_line(&Changed {
-                    number: at,
-                    step: &operation.each[at],
-                })?,
-            }
+            let step = &operation.each[at];
+            context.event(&Changed { number: at, step }, &format!("step {at}: {news}"))?;
             told.insert(at, news);
         }
         if matches!(
@@ -89,10 +83,7 @@ pub(super) async fn run(context: &Context, number: OperationNumber) -> anyhow::R
         }
         let summary = summary(&operation);
         operation.each.clear();
-        match context.format() {
-            Format::Table => output::line(&summary)?,
-            Format::Json => output::json_line(&operation)?,
-        }
+        context.event(&operation, &summary)?;
         return match operation.view.status {
             OperationStatus::Done => Ok(0),
             OperationStatus::Paused if !operation.is_over => Err(Failure::new(Code::Failed, "it waits for a decision")

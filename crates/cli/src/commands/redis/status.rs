@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::ports::PortArgs;
 use super::{Set, is_healthy};
 use crate::context::Context;
-use crate::output::{self, Format, Table, or_dash};
+use crate::output::{self, Table, or_dash};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct StatusArgs {
@@ -134,10 +134,7 @@ impl StatusArgs {
             wait_replicas: spec.acks(),
             is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
         };
-        match context.format() {
-            Format::Json => output::json(&report)?,
-            Format::Table => print(&set, &report)?,
-        }
+        context.print(&report, |report| print(&set, report))?;
         let is_well =
             report.warnings.is_empty() && report.replicas.iter().all(|it| it.problem.is_none());
         Ok(u8::from(!is_well))
@@ -145,19 +142,15 @@ impl StatusArgs {
 }
 
 fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
-    let mut table = Table::new(&["NODE", "ADDRESS", "ROLE", "LAG (BYTES)", "FENCE", "PROBLEM"]);
-    for it in &report.replicas {
-        let fence = it.has_fence.map(|it| if it { "yes" } else { "no" });
-        table.row([
-            it.node.to_string(),
-            or_dash(it.address.as_ref()),
-            it.role.into(),
-            or_dash(it.lag_bytes),
-            or_dash(fence),
-            or_dash(it.problem.as_ref()),
-        ]);
-    }
-    output::table(&table)?;
+    let yes_or_no = |is| if is { "yes" } else { "no" };
+    Table::of(&report.replicas)
+        .column("NODE", |row| &row.node)
+        .column("ADDRESS", |row| or_dash(row.address.as_ref()))
+        .column("ROLE", |row| row.role)
+        .column("LAG (BYTES)", |row| or_dash(row.lag_bytes))
+        .column("FENCE", |row| or_dash(row.has_fence.map(yes_or_no)))
+        .column("PROBLEM", |row| or_dash(row.problem.as_ref()))
+        .print()?;
     output::paragraph(format!(
         "no failover loses a write that `WAIT {}` has confirmed",
         report.wait_replicas
