@@ -382,7 +382,7 @@ fn capitalized(text: &str) -> String {
     })
 }
 
-fn find<'a>(status: &'a ServerStatus, text: &str) -> anyhow::Result<&'a ServerMember> {
+pub(super) fn find<'a>(status: &'a ServerStatus, text: &str) -> Result<&'a ServerMember, Failure> {
     let found = status
         .members
         .iter()
@@ -390,7 +390,6 @@ fn find<'a>(status: &'a ServerStatus, text: &str) -> anyhow::Result<&'a ServerMe
     found.ok_or_else(|| {
         Failure::new(Code::NotFound, format!("server `{text}` is not a member"))
             .with_hint("`quorate member list` lists the members")
-            .into()
     })
 }
 

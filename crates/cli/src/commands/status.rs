@@ -7,10 +7,11 @@ use anyhow::Context as _;
 use quorate_client::ErrorKind;
 use quorate_client::api::{Role, ServerStatus, VoterTiming, Warning};
 use quorate_text::AUTHENTICATION_FAILED;
-use quorate_types::ReplicaId;
+use quorate_types::{GroupName, ReplicaId};
 use serde::Serialize;
 
 use super::approvals::overridden;
+use super::member::find;
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
@@ -43,6 +44,11 @@ struct Asked {
     warnings: Vec<Warning>,
 }
 
+/// The servers that have answered.
+fn statuses(servers: &[Asked]) -> impl Iterator<Item = &ServerStatus> {
+    servers.iter().filter_map(|server| server.status.as_ref())
+}
+
 /// Time limit for each server, so that one that is down does not delay the others' answers.
 pub(super) const ASK_MAX: Duration = Duration::from_secs(2);
 /// `quorate status` warns of certificates that expire in fewer days.
@@ -59,7 +65,7 @@ impl StatusArgs {
         let servers = ask_all(context, !self.only_endpoints).await?;
         match context.format() {
             Format::Json => output::json(&Status {
-                feature_level: best(&servers).map(|best| level(best, &servers)),
+                feature_level: best(&servers).map(|best| Level::of(best, statuses(&servers))),
                 servers,
             })?,
             Format::Table => print(&servers)?,
@@ -83,11 +89,10 @@ pub(super) async fn ask_at(
     context: &Context,
     addresses: &[String],
 ) -> anyhow::Result<(Vec<ServerStatus>, Vec<String>)> {
-    let mut endpoints = context.endpoints().to_vec();
+    let endpoints = context.endpoints();
     let scheme = endpoints.first().map_or("http", |first| scheme_of(first));
-    let addresses = addresses.iter();
-    let more: Vec<String> = addresses.map(|at| format!("{scheme}://{at}")).collect();
-    endpoints.extend(more);
+    let more = addresses.iter().map(|at| format!("{scheme}://{at}"));
+    let endpoints = endpoints.iter().cloned().chain(more).collect();
     let (mut answering, mut silent) = (Vec::new(), Vec::new());
     for server in gather(context, endpoints, true).await? {
         match server.status {
@@ -127,10 +132,7 @@ async fn gather(
             let one = task.await.context("ask a server")??;
             if members_too && let Some(status) = &one.status {
                 let scheme = scheme_of(&one.endpoint);
-                let seen: BTreeSet<ReplicaId> = asked
-                    .iter()
-                    .filter_map(|a| Some(a.status.as_ref()?.id))
-                    .collect();
+                let seen: BTreeSet<ReplicaId> = statuses(&asked).map(|status| status.id).collect();
                 for member in status.members.iter().filter(|m| {
                     !m.client_address.is_empty() && m.id != status.id && !seen.contains(&m.id)
                 }) {
@@ -141,13 +143,10 @@ async fn gather(
                 }
             }
             // Count a server with two addresses once.
-            let id = |one: &Asked| {
-                one.status
-                    .as_ref()
-                    .map(|status| (status.cluster, status.id))
+            let is_known = |own: &ServerStatus| {
+                statuses(&asked).any(|other| (other.cluster, other.id) == (own.cluster, own.id))
             };
-            let own = id(&one);
-            if own.is_none() || !asked.iter().any(|other| id(other) == own) {
+            if !one.status.as_ref().is_some_and(is_known) {
                 asked.push(one);
             }
         }
@@ -240,26 +239,24 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     let timeout = context.timeout().min(ASK_MAX);
     let mut answers = client.status_of_all(timeout).await;
     let (_, answer) = answers.pop().expect("one endpoint, one answer");
-    Ok(match answer {
+    let mut asked = Asked {
+        endpoint,
+        status: None,
+        error: None,
+        warnings: Vec::new(),
+    };
+    match answer {
         Ok(status) => {
             // Servers before 0.3.0 do not know this call.
             let warnings = tokio::time::timeout(timeout, client.warnings()).await;
-            Asked {
-                endpoint,
-                status: Some(status),
-                error: None,
-                warnings: warnings.ok().and_then(Result::ok).unwrap_or_default(),
-            }
+            asked.warnings = warnings.ok().and_then(Result::ok).unwrap_or_default();
+            asked.status = Some(status);
         }
         // Here a server answers, and the others would say the same.
         Err(error) if *error.kind() == ErrorKind::Denied => return Err(error.into()),
-        Err(error) => Asked {
-            endpoint,
-            status: None,
-            error: Some(format!("{:#}", anyhow::Error::new(error))),
-            warnings: Vec::new(),
-        },
-    })
+        Err(error) => asked.error = Some(format!("{:#}", anyhow::Error::new(error))),
+    }
+    Ok(asked)
 }
 
 /// A server's role. A witness is shown as one, whatever its role in Raft.
@@ -293,12 +290,8 @@ fn warning_lines(server: &Asked) -> impl Iterator<Item = String> {
 
 /// The most reliable view of the cluster: the leader's, else that of the most advanced server.
 fn best(servers: &[Asked]) -> Option<&ServerStatus> {
-    let statuses = servers.iter().filter_map(|server| server.status.as_ref());
-    statuses.max_by_key(|status| (status.role == Role::Leader, status.term, status.applied))
-}
-
-fn level(best: &ServerStatus, servers: &[Asked]) -> Level {
-    Level::of(best, servers.iter().filter_map(|one| one.status.as_ref()))
+    statuses(servers)
+        .max_by_key(|status| (status.role == Role::Leader, status.term, status.applied))
 }
 
 fn print(servers: &[Asked]) -> anyhow::Result<()> {
@@ -309,10 +302,8 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
         "cluster {}, membership version {}, revision {}",
         best.cluster, best.config_epoch, best.revision
     ))?;
-    output::line(level(best, servers).line())?;
-    for made in &best.overrides {
-        output::line(overridden(made))?;
-    }
+    output::line(Level::of(best, statuses(servers)).line())?;
+    output::lines(best.overrides.iter().map(overridden))?;
     let mut table = Table::new(&[
         "SERVER", "NAME", "ENDPOINT", "ROLE", "TERM", "COMMIT", "APPLIED", "VERSION", "UPTIME",
     ]);
@@ -360,7 +351,7 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
             output::line(format!("{}: {why}", server.endpoint))?;
         }
     }
-    for status in servers.iter().filter_map(|server| server.status.as_ref()) {
+    for status in statuses(servers) {
         if let Some(ms) = status.disk_stalled_ms {
             output::paragraph(format!(
                 "the disk of server {} ({}) has finished no write for {:.1} s",
@@ -370,7 +361,7 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
             ))?;
         }
     }
-    for status in servers.iter().filter_map(|server| server.status.as_ref()) {
+    for status in statuses(servers) {
         let days = status.certificate_left_s.map(|left| left / (24 * 3_600));
         if let Some(days) = days.filter(|days| *days < CERTIFICATE_DAYS) {
             output::paragraph(format!(
@@ -397,74 +388,47 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
             "no leader: reads and changes wait until a majority of servers reach each other",
         )?;
     }
-    let phases: Vec<String> = best
-        .groups
-        .iter()
-        .map(|(phase, count)| format!("{count} {}", word(phase)))
-        .collect();
-    let groups: u64 = best.groups.iter().map(|(_, count)| count).sum();
-    output::paragraph(format!(
-        "{} sessions, {} nodes, {groups} groups{}",
-        best.sessions,
-        best.nodes,
-        if phases.is_empty() {
-            String::new()
-        } else {
-            format!(": {}", phases.join(", "))
-        }
-    ))?;
-    for (what, names, total) in [
-        (
-            "pending transfers",
-            &best.pending_transfers,
-            best.pending_transfers_total,
-        ),
-        (
-            "pending spec changes",
-            &best.pending_specs,
-            best.pending_specs.len() as u64,
-        ),
-    ] {
-        let shown: Vec<String> = names.iter().take(10).map(ToString::to_string).collect();
-        let more = total.saturating_sub(shown.len() as u64);
-        let more = if more > 0 {
-            format!(" and {more} more")
-        } else {
-            String::new()
-        };
-        output::line(format!(
-            "{what}: {}",
-            if total == 0 {
-                "none".to_owned()
-            } else {
-                format!("{}{more}", shown.join(", "))
-            }
-        ))?;
+    print_groups(best)
+}
+
+/// Prints the groups in each phase, and the changes that are under way.
+fn print_groups(status: &ServerStatus) -> anyhow::Result<()> {
+    let groups: u64 = status.groups.iter().map(|(_, count)| count).sum();
+    let (sessions, nodes) = (status.sessions, status.nodes);
+    let mut totals = format!("{sessions} sessions, {nodes} nodes, {groups} groups");
+    for (at, (phase, count)) in status.groups.iter().enumerate() {
+        let separator = if at == 0 { ":" } else { "," };
+        totals += &format!("{separator} {count} {}", word(phase));
     }
-    let drains: Vec<String> = best
-        .drains
-        .iter()
-        .map(|drain| {
-            format!(
-                "{} ({}, {} groups left)",
-                drain.node,
-                if drain.cordoned {
-                    "cordoned"
-                } else {
-                    "draining"
-                },
-                drain.tenures_left
-            )
-        })
-        .collect();
-    output::line(format!(
-        "node drains: {}",
-        if drains.is_empty() {
-            "none".to_owned()
-        } else {
-            drains.join(", ")
+    let pending = |names: &[GroupName], total: u64| {
+        let shown = &names[..names.len().min(10)];
+        match total.saturating_sub(shown.len() as u64) {
+            _ if total == 0 => "none".to_owned(),
+            0 => output::join(shown, ", "),
+            more => format!("{} and {more} more", output::join(shown, ", ")),
         }
-    ))
+    };
+    let transfers = pending(&status.pending_transfers, status.pending_transfers_total);
+    let specs = pending(&status.pending_specs, status.pending_specs.len() as u64);
+    let drains = status.drains.iter().map(|drain| {
+        let state = if drain.cordoned {
+            "cordoned"
+        } else {
+            "draining"
+        };
+        format!(
+            "{} ({state}, {} groups left)",
+            drain.node, drain.tenures_left
+        )
+    });
+    let drains = match status.drains.is_empty() {
+        true => "none".to_owned(),
+        false => output::join(drains, ", "),
+    };
+    output::paragraph(totals)?;
+    output::line(format!("pending transfers: {transfers}"))?;
+    output::line(format!("pending spec changes: {specs}"))?;
+    output::line(format!("node drains: {drains}"))
 }
 
 /// A member's name, or its id if it has none.
@@ -546,9 +510,15 @@ impl TransferLeaderArgs {
         let to = match &self.to {
             None => None,
             // A handover must work while reads stall, so only an unknown name waits for one.
-            Some(text) => Some(match self.find(&status, text) {
-                Ok(id) => id,
-                Err(_) => self.find(&client.current_status().await?, text)?,
+            Some(text) => Some(match find(&status, text) {
+                Ok(member) => member.id,
+                Err(_) => {
+                    let status = client.current_status().await?;
+                    let hint = "`quorate status` lists the members";
+                    find(&status, text)
+                        .map_err(|failure| failure.with_hint(hint))?
+                        .id
+                }
             }),
         };
         let target = to.map_or_else(
@@ -590,18 +560,5 @@ impl TransferLeaderArgs {
             &Ordered { to },
             &format!("the leadership has moved to {target}"),
         )
-    }
-
-    #[expect(clippy::unused_self, reason = "belongs to the command")]
-    fn find(&self, status: &ServerStatus, text: &str) -> anyhow::Result<ReplicaId> {
-        let found = status
-            .members
-            .iter()
-            .find(|member| member.name == text || member.id.to_string() == text);
-        found.map(|member| member.id).ok_or_else(|| {
-            Failure::new(Code::NotFound, format!("server `{text}` is not a member"))
-                .with_hint("`quorate status` lists the members")
-                .into()
-        })
     }
 }

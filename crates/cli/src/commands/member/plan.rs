@@ -34,7 +34,7 @@ impl PlanArgs {
         let voters: BTreeSet<ReplicaId> = List::all(&self.voters)
             .iter()
             .map(|text| find(status, text).map(|member| member.id))
-            .collect::<anyhow::Result<_>>()?;
+            .collect::<Result<_, _>>()?;
         if voters.len() > VOTERS_MAX {
             let message = format!("{} voters: at most {VOTERS_MAX} can vote", voters.len());
             return Err(Failure::usage(message).into());
