@@ -12,7 +12,7 @@ mod leases;
 mod sink;
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_client::Kv;
 use quorate_client::kv::{KeyRange, Read};
@@ -28,6 +28,8 @@ use sink::Sink;
 
 /// Keys that Quorate's servers write themselves: neither copied nor compared.
 const RESERVED: &[u8] = b"/quorate/";
+
+const SHOW_EVERY: Duration = Duration::from_secs(2);
 
 const STEPS: &str = "\
 These steps never leave two leaders (docs/guides/moving-from-etcd.md):
@@ -153,16 +155,24 @@ pub(super) struct Progress {
     source_revision: u64,
     /// How many revisions the source is ahead.
     lag: u64,
+    #[serde(skip)]
+    format: Format,
+    #[serde(skip)]
+    shown: Option<Instant>,
 }
 
 impl Progress {
-    /// Prints progress: for people on standard error, for scripts as a line of JSON.
-    pub(super) fn show(&self, format: Format) -> anyhow::Result<()> {
+    /// Prints progress now and then: for people on standard error, for scripts as a line of JSON.
+    pub(super) fn show(&mut self) -> anyhow::Result<()> {
         #[derive(Serialize)]
         struct Line<'a> {
             progress: &'a Progress,
         }
-        if format == Format::Json {
+        if self.shown.is_some_and(|shown| shown.elapsed() < SHOW_EVERY) {
+            return Ok(());
+        }
+        self.shown = Some(Instant::now());
+        if self.format == Format::Json {
             return output::json_line(&Line { progress: self });
         }
         output::note(format!(
@@ -186,8 +196,12 @@ impl EtcdArgs {
             let hint = "--from names the servers to copy from, --to those to copy to; --endpoints replaces one of them";
             return Err(failure.with_hint(hint).into());
         }
-        let from = self.side(context, true)?;
-        let to = self.side(context, false)?;
+        let files = [&self.from_cacert, &self.from_cert, &self.from_key];
+        let login = self.from_user.as_ref().zip(self.from_password.as_ref());
+        let from = key_space(context, &self.from, files, login)?;
+        let files = [&self.to_cacert, &self.to_cert, &self.to_key];
+        let login = self.to_user.as_ref().zip(self.to_password.as_ref());
+        let to = key_space(context, &self.to, files, login)?;
         let source = Side::reach(from, "source").await?;
         let destination = Side::reach(to, "destination").await?;
         if source.cluster == destination.cluster {
@@ -201,42 +215,25 @@ impl EtcdArgs {
         let run = follow::Run::new(context.format(), source, destination, sink);
         run.run(self.cut_over, self.quiet, self.patience).await
     }
+}
 
-    fn side(&self, context: &Context, is_source: bool) -> anyhow::Result<Kv> {
-        let (endpoints, cacert, cert, key, user, password) = if is_source {
-            (
-                &self.from,
-                &self.from_cacert,
-                &self.from_cert,
-                &self.from_key,
-                &self.from_user,
-                &self.from_password,
-            )
-        } else {
-            (
-                &self.to,
-                &self.to_cacert,
-                &self.to_cert,
-                &self.to_key,
-                &self.to_user,
-                &self.to_password,
-            )
-        };
-        let mut endpoints = List::all(endpoints);
-        if endpoints.is_empty() {
-            endpoints = context.endpoints().to_vec();
-        }
-        let certificates = Certificates {
-            cacert: cacert.clone(),
-            cert: cert.clone(),
-            key: key.clone(),
-        };
-        let kv = context.client_with(&endpoints, certificates)?.kv();
-        Ok(match (user, password) {
-            (Some(user), Some(password)) => kv.with_user(user, password),
-            _ => kv,
-        })
+/// One side's key space. `files` are its CA certificate, and the client's certificate and key.
+fn key_space(
+    context: &Context,
+    endpoints: &[List<String>],
+    files: [&Option<PathBuf>; 3],
+    login: Option<(&String, &String)>,
+) -> anyhow::Result<Kv> {
+    let mut endpoints = List::all(endpoints);
+    if endpoints.is_empty() {
+        endpoints = context.endpoints().to_vec();
     }
+    let [cacert, cert, key] = files.map(Option::clone);
+    let client = context.client_with(&endpoints, Certificates { cacert, cert, key })?;
+    Ok(match login {
+        Some((user, password)) => client.kv().with_user(user, password),
+        None => client.kv(),
+    })
 }
 
 fn is_reserved(key: &[u8]) -> bool {

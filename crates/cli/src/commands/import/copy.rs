@@ -3,24 +3,18 @@
 
 use std::collections::BTreeMap;
 
+use quorate_client::kv::pb::request_op::Request;
 use quorate_client::kv::pb::{self, Bytes};
 use quorate_client::kv::{KeyRange, KvFault, Read};
 
 use super::leases::Leases;
-use super::sink::{BYTES_MAX, OPERATIONS_MAX, Sink, SinkError, delete, put};
+use super::sink::{BYTES_MAX, OPERATIONS_MAX, Sink, delete, put};
 use super::{Progress, Side, after, is_reserved, shown};
 use crate::commands::kv::encoding::to_hex;
 
 /// Initial number of keys in a page; it shrinks if they are large.
 const PAGE: u64 = 500;
 const PAGE_BYTES: usize = 8 * 1024 * 1024;
-
-pub(super) enum Copied {
-    /// The destination equals the source at that revision.
-    Done,
-    /// The source compacted the revision, or the destination lost a lease: start again.
-    Again,
-}
 
 /// The keys of both sides in one range.
 struct Stretch {
@@ -36,7 +30,17 @@ struct Walk<'a> {
     page: u64,
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn new(source: &'a Side, destination: &'a Side, revision: u64, from: Vec<u8>) -> Self {
+        Self {
+            source,
+            destination,
+            revision,
+            cursor: Some(from),
+            page: PAGE,
+        }
+    }
+
     async fn next(&mut self) -> Result<Option<Stretch>, quorate_client::Error> {
         let Some(from) = self.cursor.take() else {
             return Ok(None);
@@ -80,7 +84,8 @@ fn size(pair: &pb::KeyValue) -> usize {
     pair.key.len() + pair.value.len()
 }
 
-/// Makes the destination equal to the source at a revision, starting at a key.
+/// Makes the destination equal to the source at a revision, starting at a key. False if it has to
+/// start again: the source compacted the revision, or the destination lost a lease.
 pub(super) async fn copy(
     source: &Side,
     destination: &Side,
@@ -88,20 +93,13 @@ pub(super) async fn copy(
     sink: &mut Sink,
     leases: &Leases,
     progress: &mut Progress,
-    mut show: impl FnMut(&Progress) -> anyhow::Result<()>,
-) -> anyhow::Result<Copied> {
-    let mut walk = Walk {
-        source,
-        destination,
-        revision,
-        cursor: Some(cursor),
-        page: PAGE,
-    };
+) -> anyhow::Result<bool> {
+    let mut walk = Walk::new(source, destination, revision, cursor);
     loop {
         let mut stretch = match walk.next().await {
             Ok(Some(stretch)) => stretch,
             Ok(None) => break,
-            Err(error) if error.kv_fault() == Some(KvFault::Compacted) => return Ok(Copied::Again),
+            Err(error) if error.kv_fault() == Some(KvFault::Compacted) => return Ok(false),
             Err(error) => return Err(error.into()),
         };
         let mut operations = Vec::new();
@@ -126,42 +124,38 @@ pub(super) async fn copy(
         operations.extend(extra.map(|key| (key.clone(), delete(key))));
         operations.sort_by(|(left, _), (right, _)| left.cmp(right));
         for batch in batches(operations) {
-            let (puts, deletes) = count(batch.iter().map(|(_, op)| op));
             let last = batch.last().map(|(key, _)| to_hex(&after(key)));
-            let operations = batch.into_iter().map(|(_, op)| op).collect();
-            match sink.apply(operations, revision, last).await {
-                Ok(()) => {}
-                Err(SinkError::LeaseGone) => return Ok(Copied::Again),
-                Err(SinkError::Failed(error)) => return Err(error),
+            if !apply(sink, batch, revision, last, progress).await? {
+                return Ok(false);
             }
-            progress.puts += puts;
-            progress.deletes += deletes;
         }
         progress.leases = leases.count().await;
-        show(progress)?;
+        progress.show()?;
     }
-    match sink.apply(Vec::new(), revision, None).await {
-        Ok(()) => Ok(Copied::Done),
-        Err(SinkError::LeaseGone) => Ok(Copied::Again),
-        Err(SinkError::Failed(error)) => Err(error),
-    }
+    sink.apply(Vec::new(), revision, None).await
 }
 
-pub(super) fn count<'a>(operations: impl Iterator<Item = &'a pb::RequestOp>) -> (u64, u64) {
-    use pb::request_op::Request;
-    let (mut puts, mut deletes) = (0, 0);
-    for op in operations {
-        match op.request {
-            Some(Request::RequestPut(_)) => puts += 1,
-            _ => deletes += 1,
-        }
+/// Like [`Sink::apply`], and counts the operations that were applied.
+pub(super) async fn apply(
+    sink: &mut Sink,
+    batch: Vec<(Bytes, pb::RequestOp)>,
+    revision: u64,
+    cursor: Option<String>,
+    progress: &mut Progress,
+) -> anyhow::Result<bool> {
+    let is_put = |op: &&pb::RequestOp| matches!(op.request, Some(Request::RequestPut(_)));
+    let operations: Vec<_> = batch.into_iter().map(|(_, op)| op).collect();
+    let (puts, all) = (operations.iter().filter(is_put).count(), operations.len());
+    let is_applied = sink.apply(operations, revision, cursor).await?;
+    if is_applied {
+        progress.puts += puts as u64;
+        progress.deletes += (all - puts) as u64;
     }
-    (puts, deletes)
+    Ok(is_applied)
 }
 
 /// Splits operations into transactions of limited size. An oversized pair gets its own.
 pub(super) fn batches(operations: Vec<(Bytes, pb::RequestOp)>) -> Vec<Vec<(Bytes, pb::RequestOp)>> {
-    use pb::request_op::Request;
     let mut batches: Vec<Vec<_>> = Vec::new();
     let mut bytes = 0;
     for (key, op) in operations {
@@ -201,13 +195,7 @@ pub(super) async fn compare(
     revision: u64,
     sink: &Sink,
 ) -> anyhow::Result<Compared> {
-    let mut walk = Walk {
-        source,
-        destination,
-        revision,
-        cursor: Some(Vec::new()),
-        page: PAGE,
-    };
+    let mut walk = Walk::new(source, destination, revision, Vec::new());
     let mut found = Compared {
         hash: FNV_START,
         ..Compared::default()

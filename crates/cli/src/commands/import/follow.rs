@@ -10,27 +10,24 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
-use super::copy::{self, Compared, Copied, batches, count};
+use super::copy::{self, Compared, batches};
 use super::leases::Leases;
-use super::sink::{Sink, SinkError, delete, may_pass, put};
+use super::sink::{Sink, delete, may_pass, put};
 use super::{Progress, Side, conflict, is_reserved};
 use crate::commands::kv::encoding::{from_hex, to_hex};
 use crate::output::{self, Format};
 use crate::signals::StopSignals;
 
-const SHOW_EVERY: Duration = Duration::from_secs(2);
 /// How often to ask the source for its newest revision.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// One run of `quorate import etcd`.
 pub(super) struct Run {
-    format: Format,
     source: Side,
     destination: Side,
     sink: Sink,
     leases: Leases,
     progress: Progress,
-    shown: Option<Instant>,
     /// Time of the last change of the destination, and number of changes.
     changed: Instant,
     changes: u64,
@@ -70,13 +67,14 @@ impl Run {
     pub(super) fn new(format: Format, source: Side, destination: Side, sink: Sink) -> Self {
         let leases = Leases::new(source.kv.clone(), destination.kv.clone());
         Self {
-            format,
             source,
             destination,
             sink,
             leases,
-            progress: Progress::default(),
-            shown: None,
+            progress: Progress {
+                format,
+                ..Progress::default()
+            },
             changed: Instant::now(),
             changes: 0,
         }
@@ -107,12 +105,12 @@ impl Run {
         let mut is_first = true;
         let code = loop {
             if !copied || !is_first {
-                let copying = tokio::select! {
+                let is_complete = tokio::select! {
                     copying = self.copy(is_first) => copying?,
                     code = stop.next() => break code,
                 };
                 is_first = false;
-                if matches!(copying, Copied::Again) {
+                if !is_complete {
                     self.leases.forget().await;
                     self.leases.copy().await.context("copy the leases")?;
                     continue;
@@ -133,13 +131,13 @@ impl Run {
             }
         };
         keeper.abort();
-        if code != 0 && self.format == Format::Table {
+        if code != 0 && self.progress.format == Format::Table {
             output::note("note: stopped; start it again to continue from here");
         }
         Ok(code)
     }
 
-    async fn copy(&mut self, may_resume: bool) -> anyhow::Result<Copied> {
+    async fn copy(&mut self, may_resume: bool) -> anyhow::Result<bool> {
         let place = self.sink.place();
         let cursor = place.cursor.as_deref().and_then(from_hex);
         let from = match cursor {
@@ -150,7 +148,6 @@ impl Run {
         self.progress.keys = 0;
         self.progress.reserved = 0;
         self.progress.source_revision = from.0;
-        let (format, shown) = (self.format, &mut self.shown);
         let copied = copy::copy(
             &self.source,
             &self.destination,
@@ -158,13 +155,6 @@ impl Run {
             &mut self.sink,
             &self.leases,
             &mut self.progress,
-            |progress| {
-                if shown.is_none_or(|shown| shown.elapsed() >= SHOW_EVERY) {
-                    *shown = Some(Instant::now());
-                    progress.show(format)?;
-                }
-                Ok(())
-            },
         )
         .await?;
         self.changed = Instant::now();
@@ -206,7 +196,7 @@ impl Run {
                 },
                 _ = cut_over.recv() => {
                     cutting.wanted_since.get_or_insert_with(Instant::now);
-                    if self.format == Format::Table {
+                    if self.progress.format == Format::Table {
                         output::note("cutting over: waiting until the source is quiet");
                     }
                 }
@@ -243,8 +233,6 @@ impl Run {
             }
             let last = batches.len().saturating_sub(1);
             for (at, batch) in batches.into_iter().enumerate() {
-                let (puts, deletes) = count(batch.iter().map(|(_, op)| op));
-                let operations = batch.into_iter().map(|(_, op)| op).collect();
                 // If interrupted between two parts of a revision, apply all of it again; this does
                 // no harm.
                 let place = if at == last {
@@ -252,13 +240,9 @@ impl Run {
                 } else {
                     self.sink.place().revision
                 };
-                match self.sink.apply(operations, place, None).await {
-                    Ok(()) => {}
-                    Err(SinkError::LeaseGone) => return Ok(false),
-                    Err(SinkError::Failed(error)) => return Err(error),
+                if !copy::apply(&mut self.sink, batch, place, None, &mut self.progress).await? {
+                    return Ok(false);
                 }
-                self.progress.puts += puts;
-                self.progress.deletes += deletes;
                 self.changes += 1;
                 self.changed = Instant::now();
             }
@@ -335,10 +319,7 @@ impl Run {
         };
         self.progress.lag = head.saturating_sub(self.progress.source_revision);
         self.progress.leases = self.leases.count().await;
-        if self.shown.is_none_or(|shown| shown.elapsed() >= SHOW_EVERY) {
-            self.shown = Some(Instant::now());
-            self.progress.show(self.format)?;
-        }
+        self.progress.show()?;
         let Some(wanted_since) = cutting.wanted_since else {
             return Ok(None);
         };
@@ -379,11 +360,7 @@ impl Run {
     async fn finish(&mut self, revision: u64, compared: &Compared) -> anyhow::Result<CutOver> {
         // Clients get a whole TTL to switch over.
         self.leases.keep_all().await;
-        match self.sink.close().await {
-            Ok(()) => {}
-            Err(SinkError::Failed(error)) => return Err(error),
-            Err(SinkError::LeaseGone) => anyhow::bail!("a deletion was refused for a lease"),
-        }
+        self.sink.close().await?;
         Ok(CutOver {
             source_cluster: format!("{:x}", self.source.cluster),
             destination_cluster: format!("{:x}", self.destination.cluster),
@@ -398,7 +375,7 @@ impl Run {
     }
 
     fn say(&self, report: &CutOver) -> anyhow::Result<()> {
-        if self.format == Format::Json {
+        if self.progress.format == Format::Json {
             return output::json_line(report);
         }
         output::line(format!(

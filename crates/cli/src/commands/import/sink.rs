@@ -43,12 +43,6 @@ pub(super) struct Sink {
     place_mod: i64,
 }
 
-pub(super) enum SinkError {
-    /// A lease does not exist in the destination: grant it again.
-    LeaseGone,
-    Failed(anyhow::Error),
-}
-
 impl Sink {
     /// Resumes an import from `source`, or begins one into an empty key space.
     pub(super) async fn open(to: Side, source: u64) -> anyhow::Result<Self> {
@@ -99,45 +93,39 @@ impl Sink {
         key == self.marker || is_reserved(key)
     }
 
-    /// Applies operations and stores the progress, in one transaction.
+    /// Applies operations and stores the progress, in one transaction. False if a lease does not
+    /// exist in the destination: grant it again.
     pub(super) async fn apply(
         &mut self,
         operations: Vec<pb::RequestOp>,
         revision: u64,
         cursor: Option<String>,
-    ) -> Result<(), SinkError> {
+    ) -> anyhow::Result<bool> {
         let place = Place {
             revision,
             cursor,
             step: self.place.step + 1,
         };
         let note = serde_json::to_vec(&place).expect("numbers and text become JSON");
-        let put = pb::PutRequest {
-            key: self.marker.clone(),
-            value: note.clone().into(),
-            ..pb::PutRequest::default()
+        let request = self.guarded(operations, put(self.marker.clone(), note.clone().into(), 0));
+        let Some(done) = self.settle(request, Some(&note)).await? else {
+            return Ok(false);
         };
-        let request = self.guarded(operations, Request::RequestPut(put));
-        let done = self.settle(request, Some(&note)).await?;
         self.place = place;
         self.place_mod = done;
-        Ok(())
+        Ok(true)
     }
 
     /// Deletes the stored progress: the import is complete.
-    pub(super) async fn close(&mut self) -> Result<(), SinkError> {
-        let delete = pb::DeleteRangeRequest {
-            key: self.marker.clone(),
-            ..pb::DeleteRangeRequest::default()
-        };
-        let request = self.guarded(Vec::new(), Request::RequestDeleteRange(delete));
-        self.settle(request, None).await.map(drop)
+    pub(super) async fn close(&mut self) -> anyhow::Result<()> {
+        let request = self.guarded(Vec::new(), delete(self.marker.clone()));
+        let done = self.settle(request, None).await?;
+        anyhow::ensure!(done.is_some(), "a deletion was refused for a lease");
+        Ok(())
     }
 
-    fn guarded(&self, mut operations: Vec<pb::RequestOp>, note: Request) -> pb::TxnRequest {
-        operations.push(pb::RequestOp {
-            request: Some(note),
-        });
+    fn guarded(&self, mut operations: Vec<pb::RequestOp>, note: pb::RequestOp) -> pb::TxnRequest {
+        operations.push(note);
         let read = Read::of(KeyRange::key(self.marker.clone())).into_request();
         pb::TxnRequest {
             compare: vec![pb::Compare {
@@ -155,24 +143,26 @@ impl Sink {
     }
 
     /// Repeats a transaction until its outcome is known; its condition prevents applying it twice.
-    /// Returns the mod revision of the stored progress.
-    async fn settle(&self, request: pb::TxnRequest, note: Option<&[u8]>) -> Result<i64, SinkError> {
+    /// Returns the mod revision of the stored progress; `None` if a lease is gone.
+    async fn settle(
+        &self,
+        request: pb::TxnRequest,
+        note: Option<&[u8]>,
+    ) -> anyhow::Result<Option<i64>> {
         let deadline = Instant::now() + PATIENCE;
         let answer = loop {
             match self.to.kv.txn(request.clone()).await {
                 Ok(answer) => break answer,
-                Err(error) if error.kv_fault() == Some(KvFault::LeaseNotFound) => {
-                    return Err(SinkError::LeaseGone);
-                }
+                Err(error) if error.kv_fault() == Some(KvFault::LeaseNotFound) => return Ok(None),
                 Err(error) if may_pass(&error) && Instant::now() < deadline => {
                     tracing::debug!(%error, "outcome unknown; retrying");
                     tokio::time::sleep(Duration::from_millis(200)).await;
                 }
-                Err(error) => return Err(SinkError::Failed(error.into())),
+                Err(error) => return Err(error.into()),
             }
         };
         if answer.succeeded {
-            return Ok(answer.header.map_or(0, |header| header.revision));
+            return Ok(Some(answer.header.map_or(0, |header| header.revision)));
         }
         let found = answer
             .responses
@@ -183,13 +173,13 @@ impl Sink {
             });
         // An earlier attempt of unknown outcome was applied.
         match (found.flatten(), note) {
-            (Some(pair), Some(note)) if pair.value == note => Ok(pair.mod_revision),
-            (None, None) => Ok(0),
+            (Some(pair), Some(note)) if pair.value == note => Ok(Some(pair.mod_revision)),
+            (None, None) => Ok(Some(0)),
             _ => {
                 let message =
                     "another import writes to the destination: the stored progress has changed";
                 let hint = "run only one import at a time; this one can be started again later";
-                Err(SinkError::Failed(conflict(message, hint)))
+                Err(conflict(message, hint))
             }
         }
     }
