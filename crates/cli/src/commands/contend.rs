@@ -27,7 +27,7 @@ use quorate_client::{
 };
 use tokio::task::JoinSet;
 
-use crate::commands::guard::MarginArgs;
+use crate::commands::guard::{MarginArgs, extension_timer};
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
 use crate::flags::duration;
@@ -282,11 +282,7 @@ impl ContendArgs {
         standing: &mut Standing,
         stop: &mut StopSignals,
     ) -> anyhow::Result<Over> {
-        // Each confirmation extends the deadlines. The guards must hear of it in time.
-        let mut tick = tokio::time::interval(
-            (self.ttl / 40).clamp(Duration::from_millis(5), Duration::from_millis(250)),
-        );
-        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut tick = extension_timer(self.ttl);
         // Releases wait for the servers in their own tasks: other guards need new deadlines
         // meanwhile.
         let mut partings: JoinSet<Result<(), Error>> = JoinSet::new();
@@ -400,15 +396,19 @@ fn on_event(event: SessionEvent, runs: &mut Runs) -> anyhow::Result<Option<(Lead
             runs.start(&leadership)?;
         }
         SessionEvent::HandoverRequested { leadership, .. } => {
-            let is_running = runs.hand_over(&leadership);
+            let is_running = runs.stop(leadership.tenure(), Ended::Handover);
             return Ok((!is_running).then_some((leadership, Ended::Handover)));
         }
         SessionEvent::Revoked { leadership } => {
-            let is_running = runs.revoke(&leadership);
+            let is_running = runs.stop(leadership.tenure(), Ended::Revoked);
             return Ok((!is_running).then_some((leadership, Ended::Revoked)));
         }
-        SessionEvent::Unconfirmed { leadership } => runs.lost(leadership.tenure()),
-        SessionEvent::Lost { tenure, .. } => runs.lost(&tenure),
+        SessionEvent::Unconfirmed { leadership } => {
+            runs.stop(leadership.tenure(), Ended::LeaseRanOut);
+        }
+        SessionEvent::Lost { tenure, .. } => {
+            runs.stop(&tenure, Ended::LeaseRanOut);
+        }
         _ => {}
     }
     Ok(None)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_agent::guard::{self, Margins};
 use quorate_types::Time;
+use tokio::time::{Interval, MissedTickBehavior};
 
 use crate::exit::Failure;
 use crate::flags::duration;
@@ -64,4 +65,12 @@ impl MarginArgs {
         }
         Ok(margins)
     }
+}
+
+/// Each confirmation of a lease extends the deadlines. This ticks so that a guard hears it in time.
+pub(crate) fn extension_timer(ttl: Duration) -> Interval {
+    let period = (ttl / 40).clamp(Duration::from_millis(5), Duration::from_millis(250));
+    let mut timer = tokio::time::interval(period);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    timer
 }

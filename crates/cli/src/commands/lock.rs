@@ -13,7 +13,7 @@ use quorate_client::{ErrorKind, Kv, Lock, Session, SessionEvent, SessionEvents, 
 use serde::Serialize;
 
 use crate::clock;
-use crate::commands::guard::MarginArgs;
+use crate::commands::guard::{MarginArgs, extension_timer};
 use crate::context::Context;
 use crate::exit::{self, Code, Failure};
 use crate::flags::duration;
@@ -198,10 +198,7 @@ impl LockArgs {
         stop: &mut StopSignals,
     ) -> anyhow::Result<u8> {
         let mut lost_by = std::pin::pin!(lost_by);
-        // Each confirmation of the lease extends the deadlines. The guard must hear of it in time.
-        let period = (self.ttl / 40).clamp(Duration::from_millis(5), Duration::from_millis(250));
-        let mut tick = tokio::time::interval(period);
-        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut tick = extension_timer(self.ttl);
         let (term_at, kill_at) = loop {
             let Some(until) = lock.valid_until() else {
                 return Err(lost("its session was over before COMMAND was started").into());

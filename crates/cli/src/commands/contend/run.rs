@@ -10,7 +10,8 @@ use tokio::task::JoinSet;
 
 use crate::clock;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why COMMAND ended. Of the reasons to stop it, the worst is last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Ended {
     /// It exited by itself.
     ByItself(u8),
@@ -22,18 +23,11 @@ pub(super) enum Ended {
     LeaseRanOut,
 }
 
-/// Why COMMAND was asked to stop, the worst reason last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Asked {
-    Handover,
-    Revoked,
-    Lost,
-}
-
 struct Run {
     leadership: Leadership,
     line: Line,
-    asked: Option<Asked>,
+    /// Why it was asked to stop.
+    asked: Option<Ended>,
 }
 
 /// All running COMMANDs.
@@ -104,28 +98,14 @@ impl Runs {
         Ok(())
     }
 
-    /// Asks COMMAND to stop for a handover; false if none runs for this leadership.
-    pub(super) fn hand_over(&mut self, leadership: &Leadership) -> bool {
-        self.ask(leadership.tenure(), Asked::Handover)
-    }
-
-    /// Asks COMMAND to stop because its tenure is revoked; false if none runs for it.
-    pub(super) fn revoke(&mut self, leadership: &Leadership) -> bool {
-        self.ask(leadership.tenure(), Asked::Revoked)
-    }
-
-    /// Asks COMMAND to stop because its leadership is lost.
-    pub(super) fn lost(&mut self, tenure: &TenureId) {
-        self.ask(tenure, Asked::Lost);
-    }
-
-    fn ask(&mut self, tenure: &TenureId, asked: Asked) -> bool {
+    /// Asks COMMAND to stop; false if none runs for this tenure.
+    pub(super) fn stop(&mut self, tenure: &TenureId, why: Ended) -> bool {
         self.waiting
             .retain(|_, leadership| leadership.tenure() != tenure);
         match self.runs.get_mut(&tenure.group) {
             Some(run) if run.leadership.tenure() == tenure => {
                 // Keep the worst reason.
-                run.asked = run.asked.max(Some(asked));
+                run.asked = run.asked.max(Some(why));
                 run.line.stop();
                 true
             }
@@ -157,12 +137,10 @@ impl Runs {
             .runs
             .remove(&group)
             .expect("a run for each task that waits");
-        let ended = match (end?, run.asked) {
-            (End::ByItself(code), _) => Ended::ByItself(code),
-            (End::Stopped, Some(Asked::Handover)) => Ended::Handover,
-            (End::Stopped, Some(Asked::Revoked)) => Ended::Revoked,
+        let ended = match end? {
+            End::ByItself(code) => Ended::ByItself(code),
             // The guard also stops COMMAND unasked, at the deadline.
-            (End::Stopped, Some(Asked::Lost) | None) => Ended::LeaseRanOut,
+            End::Stopped => run.asked.unwrap_or(Ended::LeaseRanOut),
         };
         Ok((run.leadership, ended))
     }
