@@ -111,48 +111,29 @@ impl Context {
     }
 
     fn options(&self, certificates: &Certificates) -> anyhow::Result<ClientOptions> {
-        let read = |path: &Option<PathBuf>| match path {
-            None => Ok(None),
-            Some(path) => match input::read(path) {
-                Ok(pem) => Ok(Some(pem)),
-                Err(error) => Err(Failure::usage(format!(
-                    "read `{}`: {error}",
-                    path.display()
-                ))),
-            },
-        };
-        let (ca, cert, key) = (
-            read(&certificates.cacert)?,
-            read(&certificates.cert)?,
-            read(&certificates.key)?,
-        );
+        let read = |path: &Option<PathBuf>| path.as_deref().map(input::read).transpose();
+        let ca = read(&certificates.cacert)?;
+        let (cert, key) = (read(&certificates.cert)?, read(&certificates.key)?);
         if let Some((path, pem)) = certificates.cert.as_ref().zip(cert.as_ref()) {
             certificate::warn_on_expiry(path, pem);
         }
-        let mut options = ClientOptions {
-            timeout: self.global.timeout,
-            ..ClientOptions::default()
-        };
         let identity = cert
             .zip(key)
             .map(|(cert_pem, key_pem)| ClientIdentity { cert_pem, key_pem });
-        match (ca, identity) {
-            (None, None) => {}
-            (None, Some(_)) => {
-                let failure = Failure::usage("--cert and --key need --cacert");
-                return Err(failure
-                    .with_hint("--cacert is the CA certificate that verifies the servers")
-                    .into());
-            }
-            (Some(ca_pem), identity) => {
-                options.tls = Some(ClientTls {
-                    ca_pem,
-                    identity,
-                    server_name: None,
-                });
-            }
+        if ca.is_none() && identity.is_some() {
+            let failure = Failure::usage("--cert and --key need --cacert");
+            let hint = "--cacert is the CA certificate that verifies the servers";
+            return Err(failure.with_hint(hint).into());
         }
-        Ok(options)
+        Ok(ClientOptions {
+            timeout: self.global.timeout,
+            tls: ca.map(|ca_pem| ClientTls {
+                ca_pem,
+                identity,
+                server_name: None,
+            }),
+            ..ClientOptions::default()
+        })
     }
 
     /// Asks for confirmation, if standard input is a terminal.

@@ -1,6 +1,7 @@
 //! Exit codes, and the failure that carries one with a hint.
 
-use std::fmt;
+use std::fmt::Display;
+use std::path::Path;
 use std::time::Duration;
 
 /// Ends the process after `delay`, even if its last lines still wait for a stalled reader.
@@ -43,7 +44,8 @@ Exit codes:
 Otherwise `contend` and `lock` exit with the code of COMMAND, or 128 + the signal that killed it.";
 
 /// A failure with its exit code, and a hint on what to do about it.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct Failure {
     code: Code,
     message: String,
@@ -63,6 +65,14 @@ impl Failure {
         Self::new(Code::Usage, message)
     }
 
+    pub(crate) fn unreadable(path: &Path, why: impl Display) -> Self {
+        Self::usage(format!("read `{}`: {why}", path.display()))
+    }
+
+    pub(crate) fn unwritable(path: &Path, why: impl Display) -> Self {
+        Self::usage(format!("write `{}`: {why}", path.display()))
+    }
+
     pub(crate) fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
@@ -76,11 +86,3 @@ impl Failure {
         self.hint.as_deref()
     }
 }
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Failure {}

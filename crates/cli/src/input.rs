@@ -3,9 +3,12 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
+use crate::exit::Failure;
+
 /// Reads a file, without a byte order mark.
-pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    Ok(without_bom(std::fs::read(path)?))
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    let bytes = std::fs::read(path).map_err(|error| Failure::unreadable(path, error))?;
+    Ok(without_bom(bytes))
 }
 
 /// Reads a text file; `-` is standard input.

@@ -5,7 +5,6 @@
 //! numbers continue far above the old ones, no tenure survives, and nobody leads before all old
 //! leases must have expired.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -69,7 +68,6 @@ impl RecoverArgs {
         let stop_before = self.stop_before.map(LogIndex);
         let mut rescued = Rescued::read_before(&self.data_dir, stop_before).map_err(failure)?;
         if let Some(out) = &self.out {
-            let shown = out.display();
             let log_path = out.with_added_extension("audit.jsonl");
             if let Some(taken) = [out, &log_path].into_iter().find(|it| it.exists()) {
                 let message = format!("`{}` exists", taken.display());
@@ -78,13 +76,7 @@ impl RecoverArgs {
                     .into());
             }
             refuse_where_any_answers(context, &rescued, self.force).await?;
-            let bytes = rescued.pack()?;
-            Aside::create(out)
-                .and_then(|mut aside| {
-                    aside.out.write_all(&bytes)?;
-                    aside.keep()
-                })
-                .map_err(|error| Failure::usage(format!("write `{shown}`: {error}")))?;
+            Aside::write(out, &rescued.pack()?)?;
             if let Some(log) = &rescued.audit_log {
                 output::note(match super::audit::export_rescued(log, &log_path) {
                     Ok(extent) => format!(

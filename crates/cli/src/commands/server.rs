@@ -213,11 +213,10 @@ impl ServerArgs {
         let file = match &self.config {
             None => ConfigFile::default(),
             Some(path) => {
-                let shown = path.display();
-                let text = input::read_text(path)
-                    .map_err(|error| Failure::usage(format!("read `{shown}`: {error}")))?;
+                let text =
+                    input::read_text(path).map_err(|error| Failure::unreadable(path, error))?;
                 toml::from_str(&text).map_err(|error| {
-                    Failure::usage(format!("read `{shown}`: {}", error.to_string().trim_end()))
+                    Failure::unreadable(path, error.to_string().trim_end())
                         .with_hint("`quorate server --help` lists the options; in the file `-` is written as `_`")
                 })?
             }

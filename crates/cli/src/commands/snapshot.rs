@@ -181,6 +181,15 @@ impl Aside {
         })
     }
 
+    /// Writes a whole file.
+    pub(super) fn write(file: &Path, bytes: &[u8]) -> Result<(), Failure> {
+        let written = Self::create(file).and_then(|mut aside| {
+            aside.out.write_all(bytes)?;
+            aside.keep()
+        });
+        written.map_err(|error| Failure::unwritable(file, error))
+    }
+
     /// Whether this is a regular file, not a pipe or a device.
     pub(super) fn is_file(&self) -> bool {
         self.names.is_some()
@@ -231,8 +240,7 @@ async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
     let shown = file.display();
     super::audit::check_no_evidence(file)?;
     let mut stream = context.client()?.kv().snapshot().await?;
-    let mut aside =
-        Aside::create(file).map_err(|error| Failure::usage(format!("write `{shown}`: {error}")))?;
+    let mut aside = Aside::create(file).map_err(|error| Failure::unwritable(file, error))?;
     let mut check = BackupCheck::default();
     let (mut bytes, mut kv_revision) = (0_u64, 0);
     let mut told = Instant::now();
@@ -296,8 +304,7 @@ pub(super) fn members(names: &[String]) -> String {
 
 fn read(file: &Path) -> anyhow::Result<(Saved, u64)> {
     let shown = file.display().to_string();
-    let bytes =
-        read_kept(file).map_err(|error| Failure::usage(format!("read `{shown}`: {error}")))?;
+    let bytes = read_kept(file).map_err(|error| Failure::unreadable(file, error))?;
     let begun = Instant::now();
     let saved = Saved::read(&shown, &bytes)
         .map_err(|error| Failure::usage(format!("{:#}", anyhow::Error::new(error))))?;

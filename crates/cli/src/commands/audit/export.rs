@@ -77,7 +77,7 @@ struct Export<'a> {
 }
 
 fn unwritable(path: &Path) -> impl Fn(std::io::Error) -> anyhow::Error {
-    move |error| Failure::usage(format!("write `{}`: {error}", path.display())).into()
+    move |error| Failure::unwritable(path, error).into()
 }
 
 impl<'a> Export<'a> {

@@ -140,7 +140,7 @@ impl VerifyArgs {
 
     /// Checks a file against its own checkpoint.
     fn read(&self, path: &Path) -> anyhow::Result<(Head, Proven)> {
-        let unusable = |why: String| Failure::usage(format!("read `{}`: {why}", path.display()));
+        let unusable = |why: String| Failure::unreadable(path, why);
         let mut lines = (1..)
             .zip(input::read_lines(path).map_err(|it| unusable(it.to_string()))?)
             .filter(|(_, line)| !line.as_ref().is_ok_and(|it| it.trim().is_empty()))

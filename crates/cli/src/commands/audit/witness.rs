@@ -1,6 +1,6 @@
 //! Watches from outside that the servers only ever add to the audit log.
 
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
@@ -114,13 +114,12 @@ fn is_denial(error: &quorate_client::Error) -> bool {
 }
 
 fn load(file: &Path) -> Result<Option<Checkpoint>, Failure> {
-    let unusable = |why: String| Failure::usage(format!("read `{}`: {why}", file.display()));
     match input::read_text(file) {
         Ok(note) => Checkpoint::parse(&note)
             .map(Some)
-            .map_err(|it| unusable(it.to_string())),
+            .map_err(|error| Failure::unreadable(file, error)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(unusable(error.to_string())),
+        Err(error) => Err(Failure::unreadable(file, error)),
     }
 }
 
@@ -145,11 +144,7 @@ impl Witness<'_> {
             .as_ref()
             .is_none_or(|seen| checkpoint.size > seen.size)
         {
-            let saved = Aside::create(self.file).and_then(|mut aside| {
-                aside.out.write_all(note.as_bytes())?;
-                aside.keep()
-            });
-            saved.map_err(|it| Failure::usage(format!("write `{}`: {it}", self.file.display())))?;
+            Aside::write(self.file, note.as_bytes())?;
             self.seen = Some(checkpoint);
         }
         Ok(())

@@ -95,13 +95,12 @@ impl ApplyArgs {
     }
 
     fn read(&self) -> anyhow::Result<Vec<(GroupName, GroupSpec)>> {
-        let shown = self.file.display();
-        let text = read_text(&self.file)
-            .map_err(|error| Failure::usage(format!("read `{shown}`: {error}")))?;
+        let file = &self.file;
+        let text = read_text(file).map_err(|error| Failure::unreadable(file, error))?;
         let is_toml = self.file.extension().is_some_and(|ending| ending == "toml");
         parse(&text, is_toml).map_err(|message| {
             let hint = "each group has a `name` and any of the fields that `quorate group show NAME -o json` lists under `spec`";
-            Failure::usage(format!("read `{shown}`: {message}")).with_hint(hint).into()
+            Failure::unreadable(file, message).with_hint(hint).into()
         })
     }
 }

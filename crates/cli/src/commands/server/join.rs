@@ -177,10 +177,6 @@ fn client(config: &ServerConfig, context: &Context) -> anyhow::Result<Client> {
         ..ClientOptions::default()
     };
     if let Some(files) = &config.client_tls {
-        let read = |path: &std::path::Path| {
-            input::read(path)
-                .map_err(|error| Failure::usage(format!("read `{}`: {error}", path.display())))
-        };
         // The other servers' certificates are signed like this one's, which may be by another CA
         // than that of the clients.
         let authorities = [config.peer_tls.as_ref(), Some(files)];
@@ -190,7 +186,7 @@ fn client(config: &ServerConfig, context: &Context) -> anyhow::Result<Client> {
             .flatten()
             .filter_map(|of| of.ca.as_ref())
         {
-            ca_pem.extend(read(ca)?);
+            ca_pem.extend(input::read(ca)?);
             ca_pem.push(b'\n');
         }
         if ca_pem.is_empty() {
@@ -200,8 +196,8 @@ fn client(config: &ServerConfig, context: &Context) -> anyhow::Result<Client> {
                 .into());
         }
         let identity = ClientIdentity {
-            cert_pem: read(&files.cert)?,
-            key_pem: read(&files.key)?,
+            cert_pem: input::read(&files.cert)?,
+            key_pem: input::read(&files.key)?,
         };
         options.tls = Some(ClientTls {
             ca_pem,
