@@ -11,67 +11,36 @@ use crate::output::Format;
 
 /// Flags of every command that talks to servers.
 #[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "Connection")]
 pub(crate) struct Global {
     /// Servers to connect to; any of them handles every request.
-    #[arg(
-        long,
-        global = true,
-        value_parser = words,
-        default_value = "http://127.0.0.1:2379",
-        value_name = "URL,...",
-        help_heading = "Connection"
-    )]
+    #[arg(long, global = true, value_parser = words, default_value = "http://127.0.0.1:2379", value_name = "URL,...")]
     pub(crate) endpoints: Vec<List<String>>,
     /// Output format.
-    #[arg(
-        short,
-        long,
-        global = true,
-        value_enum,
-        default_value_t,
-        help_heading = "Connection"
-    )]
+    #[arg(short, long, global = true, value_enum, default_value_t)]
     pub(crate) output: Format,
     /// CA certificate that verifies the servers, PEM.
-    #[arg(long, global = true, value_name = "FILE", help_heading = "Connection")]
+    #[arg(long, global = true, value_name = "FILE")]
     pub(crate) cacert: Option<PathBuf>,
     /// Client certificate, PEM.
-    #[arg(
-        long,
-        global = true,
-        value_name = "FILE",
-        requires = "key",
-        help_heading = "Connection"
-    )]
+    #[arg(long, global = true, value_name = "FILE", requires = "key")]
     pub(crate) cert: Option<PathBuf>,
     /// Private key of the client certificate, PEM.
-    #[arg(
-        long,
-        global = true,
-        value_name = "FILE",
-        requires = "cert",
-        help_heading = "Connection"
-    )]
+    #[arg(long, global = true, value_name = "FILE", requires = "cert")]
     pub(crate) key: Option<PathBuf>,
     /// A user with a password, if the servers ask for one.
     #[arg(
         long = "user",
         global = true,
         value_name = "NAME",
-        requires = "as_password",
-        help_heading = "Connection"
+        requires = "as_password"
     )]
     pub(crate) as_user: Option<String>,
     /// Password of that user. Prefer QUORATE_PASSWORD: others can see command lines.
-    #[arg(
-        long = "password",
-        global = true,
-        value_name = "PASSWORD",
-        help_heading = "Connection"
-    )]
+    #[arg(long = "password", global = true, value_name = "PASSWORD")]
     pub(crate) as_password: Option<String>,
     /// Time limit of the command, such as `500ms` or `10s`.
-    #[arg(long, global = true, default_value = "10s", value_parser = duration, value_name = "TIME", help_heading = "Connection")]
+    #[arg(long, global = true, default_value = "10s", value_parser = duration, value_name = "TIME")]
     pub(crate) timeout: Duration,
 }
 

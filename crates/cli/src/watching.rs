@@ -54,12 +54,8 @@ impl Watching {
     pub(crate) async fn next(&mut self) -> anyhow::Result<Change> {
         loop {
             let Some(event) = self.watch.next().await else {
-                return Err(self
-                    .watch
-                    .error()
-                    .cloned()
-                    .context("the watch ended")?
-                    .into());
+                let error = self.watch.error().context("the watch ended")?;
+                return Err(error.clone().into());
             };
             if let Some(change) = self.take(clock::now(), event) {
                 return Ok(change);

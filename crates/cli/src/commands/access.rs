@@ -10,6 +10,7 @@ use quorate_client::{AccessGrant, AccessRole, Action, Client};
 use quorate_types::Principal;
 use serde::Serialize;
 
+use super::kv::count_of;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, duration, shown};
@@ -301,16 +302,9 @@ fn print_list(list: &AccessList) -> anyhow::Result<()> {
 
 /// What a rule asks for, for sentences.
 pub(super) fn needed(rule: &ApprovalRule) -> String {
-    let ApprovalRule {
-        approvals, from, ..
-    } = rule;
+    let approvals = count_of(rule.approvals.into(), "approval");
     let within = shown(Duration::from_millis(rule.within_ms));
-    let noun = if *approvals == 1 {
-        "approval"
-    } else {
-        "approvals"
-    };
-    format!("{approvals} {noun} with the role {from} within {within}")
+    format!("{approvals} with the role {} within {within}", rule.from)
 }
 
 #[derive(Serialize)]

@@ -41,24 +41,15 @@ impl DevArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let log = crate::logging::start(&self.log_filter, Default::default())?;
         // Deleted when this function returns.
-        let temporary = if self.data_dir.is_none() {
-            Some(
-                tempfile::Builder::new()
-                    .prefix("quorate-dev-")
-                    .tempdir()
-                    .context("make a temporary directory")?,
-            )
+        let temporary;
+        let directory = if let Some(directory) = &self.data_dir {
+            std::fs::create_dir_all(directory)
+                .with_context(|| format!("create `{}`", directory.display()))?;
+            directory.as_path()
         } else {
-            None
-        };
-        let directory = match (&self.data_dir, &temporary) {
-            (Some(directory), _) => {
-                std::fs::create_dir_all(directory)
-                    .with_context(|| format!("create `{}`", directory.display()))?;
-                directory.as_path()
-            }
-            (None, Some(temporary)) => temporary.path(),
-            (None, None) => unreachable!("made above where none was given"),
+            let made = tempfile::Builder::new().prefix("quorate-dev-").tempdir();
+            temporary = made.context("make a temporary directory")?;
+            temporary.path()
         };
         let (ports, _reserved) = self.ports()?;
         let cluster: Vec<String> = ports

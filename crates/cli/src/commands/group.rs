@@ -8,7 +8,7 @@ use quorate_client::ApiErrorKind;
 use quorate_client::api::{Freshness, GroupDetail, GroupView, ListGroups, PAGE_MAX};
 use quorate_types::Revision;
 
-use crate::context::{Context, group_name, node_name, word};
+use crate::context::{Context, group_name, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 use crate::output::{self, Table, or_dash, text_or_dash};
@@ -351,8 +351,4 @@ async fn delete(
         false => format!("deleted group `{name}` at revision {}", done.revision),
     };
     context.done(&done, &said)
-}
-
-fn optional_node(name: Option<&String>) -> anyhow::Result<Option<quorate_types::NodeName>> {
-    name.map(|name| node_name(name)).transpose()
 }

@@ -42,7 +42,7 @@ enum Verb {
     },
     /// Read and write in one revision, under conditions.
     #[command(after_help = script::HELP)]
-    Txn(txn::TxnArgs),
+    Txn(script::Script),
     /// Print changes of keys as they happen, without gaps, even across reconnects.
     #[command(after_help = watch::EXAMPLES)]
     Watch(watch::WatchArgs),

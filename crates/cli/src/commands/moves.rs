@@ -8,6 +8,7 @@ use quorate_types::{GroupName, NodeName, Revision, TenureNumber, Time};
 use serde::Serialize;
 
 use crate::context::word;
+use crate::output::or_dash;
 
 /// A leadership that changed hands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -153,10 +154,7 @@ pub(crate) fn human(duration: Duration) -> String {
 
 /// Describes a group's state in one line.
 pub(crate) fn describe(state: &GroupState) -> String {
-    let holder = state
-        .node
-        .as_ref()
-        .map_or_else(|| "-".to_owned(), ToString::to_string);
+    let holder = or_dash(state.node.as_ref());
     let why = state
         .vacancy
         .as_ref()

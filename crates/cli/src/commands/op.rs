@@ -135,8 +135,7 @@ fn place(on: &StepPlace) -> String {
 
 /// The command with its arguments.
 fn words(step: &OperationStep) -> String {
-    let words = [&step.run].into_iter().chain(&step.arguments);
-    words.cloned().collect::<Vec<_>>().join(" ")
+    crate::output::join([&step.run].into_iter().chain(&step.arguments), " ")
 }
 
 async fn steer(

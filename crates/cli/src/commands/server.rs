@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use futures_util::FutureExt;
+use futures_util::future::select_all;
 use quorate_server::config::{SnapshotFile, TimingFile, TlsFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -281,30 +282,12 @@ pub(crate) async fn serve(
     servers: &[RunningServer],
     signals: &mut StopSignals,
 ) -> anyhow::Result<u8> {
-    let stopped = tokio::select! {
-        _ = signals.next() => None,
-        reason = first_stop(servers) => Some(reason),
-    };
-    match stopped {
-        Some(reason) if !reason.is_asked() => {
-            Err(anyhow::Error::new(reason).context("the server stopped"))
-        }
-        _ => Ok(0),
+    let stops = servers.iter().map(|server| Box::pin(server.wait()));
+    tokio::select! {
+        _ = signals.next() => Ok(0),
+        (reason, ..) = select_all(stops) => match reason.is_asked() {
+            true => Ok(0),
+            false => Err(anyhow::Error::new(reason).context("the server stopped")),
+        },
     }
-}
-
-async fn first_stop(servers: &[RunningServer]) -> StopReason {
-    let mut waits: Vec<_> = servers
-        .iter()
-        .map(|server| Box::pin(server.wait()))
-        .collect();
-    std::future::poll_fn(|task| {
-        for wait in &mut waits {
-            if let std::task::Poll::Ready(reason) = wait.as_mut().poll(task) {
-                return std::task::Poll::Ready(reason);
-            }
-        }
-        std::task::Poll::Pending
-    })
-    .await
 }

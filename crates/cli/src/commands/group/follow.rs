@@ -5,7 +5,6 @@ use quorate_client::NodeName;
 use quorate_client::api::{GroupState, TransferMode};
 use serde::Serialize;
 
-use super::optional_node;
 use crate::commands::moves::{describe, human};
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
@@ -85,7 +84,7 @@ pub(super) struct WaitArgs {
 impl WaitArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let name = group_name(&self.group)?;
-        let node = optional_node(self.node.as_ref())?;
+        let node = self.node.as_deref().map(node_name).transpose()?;
         let client = context.client()?;
         // Fail now if the group does not exist.
         client.get_group(&name).await?;

@@ -3,7 +3,6 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::ValueEnum;
-use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use crate::exit::Failure;
@@ -69,9 +68,7 @@ impl Field {
 
 impl Serialize for Field {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut map = to.serialize_map(Some(1))?;
-        map.serialize_entry(&self.name, &self.json)?;
-        map.end()
+        to.collect_map([(&self.name, &self.json)])
     }
 }
 

@@ -39,11 +39,17 @@ Examples:
   quorate kv txn < change.txt";
 
 /// The parts of a transaction, split into statements.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(super) struct Script {
-    pub(super) conditions: Vec<String>,
-    pub(super) then: Vec<String>,
-    pub(super) otherwise: Vec<String>,
+    /// Condition, such as `version(a) = 0`; can be repeated, and all must hold.
+    #[arg(long = "if", value_name = "CONDITION")]
+    conditions: Vec<String>,
+    /// Operation to run if all conditions hold, such as `put a 1`; can be repeated.
+    #[arg(long, value_name = "COMMAND")]
+    then: Vec<String>,
+    /// Operation to run otherwise, such as `get a`; can be repeated.
+    #[arg(long = "else", value_name = "COMMAND")]
+    otherwise: Vec<String>,
 }
 
 impl Script {

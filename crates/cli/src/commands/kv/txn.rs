@@ -16,19 +16,6 @@ use crate::exit::Code;
 use crate::input::read_text;
 use crate::output;
 
-#[derive(Clone, Debug, clap::Args)]
-pub(super) struct TxnArgs {
-    /// Condition, such as `version(a) = 0`; can be repeated, and all must hold.
-    #[arg(long = "if", value_name = "CONDITION")]
-    conditions: Vec<String>,
-    /// Operation to run if all conditions hold, such as `put a 1`; can be repeated.
-    #[arg(long, value_name = "COMMAND")]
-    then: Vec<String>,
-    /// Operation to run otherwise, such as `get a`; can be repeated.
-    #[arg(long = "else", value_name = "COMMAND")]
-    otherwise: Vec<String>,
-}
-
 #[derive(Serialize)]
 struct Outcome {
     revision: u64,
@@ -54,24 +41,20 @@ enum Done {
     Txn(Outcome),
 }
 
-impl TxnArgs {
+impl Script {
     pub(super) async fn run(
         &self,
         context: &Context,
         kv: &Kv,
         encoding: Encoding,
     ) -> anyhow::Result<u8> {
-        let mut script = Script {
-            conditions: self.conditions.clone(),
-            then: self.then.clone(),
-            otherwise: self.otherwise.clone(),
-        };
-        if script == Script::default() {
+        let request = if *self == Self::default() {
             let text =
                 read_text(Path::new("-")).context("read the transaction from standard input")?;
-            script = Script::from_lines(&text)?;
-        }
-        let request = script.request(encoding)?;
+            Self::from_lines(&text)?.request(encoding)?
+        } else {
+            self.request(encoding)?
+        };
         let has_else = !request.failure.is_empty();
         let outcome = outcome(kv.txn(request).await?, encoding);
         context.print(&outcome, print)?;
