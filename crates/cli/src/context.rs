@@ -195,11 +195,7 @@ impl Context {
 
     /// Prints what a dry run would do.
     pub(crate) fn say(&self, sentence: &str) -> anyhow::Result<u8> {
-        #[derive(Serialize)]
-        struct DryRun<'a> {
-            dry_run: &'a str,
-        }
-        self.done(&DryRun { dry_run: sentence }, sentence)
+        self.done(&serde_json::json!({ "dry_run": sentence }), sentence)
     }
 }
 

@@ -9,6 +9,7 @@ use quorate_client::api::{AccessChange, AccessList, ApprovalRule, RequiredApprov
 use quorate_client::{AccessGrant, AccessRole, Action, Client};
 use quorate_types::Principal;
 use serde::Serialize;
+use serde_json::json;
 
 use super::kv::count_of;
 use crate::context::Context;
@@ -206,7 +207,7 @@ impl AccessArgs {
             Verb::AddUser { user: name } => {
                 user(name)?;
                 client.kv().add_user(name, &password(name).await?).await?;
-                context.done(&Named { user: name }, &format!("added user `{name}`"))
+                context.done(&json!({ "user": name }), &format!("added user `{name}`"))
             }
             Verb::SetPassword { user: name } => {
                 let password = password(name).await?;
@@ -218,7 +219,7 @@ impl AccessArgs {
                     );
                 }
                 let said = format!("the password of `{name}` is changed");
-                context.done(&Named { user: name }, &said)
+                context.done(&json!({ "user": name }), &said)
             }
             Verb::ReleaseName { node } => {
                 let done = client
@@ -236,7 +237,7 @@ impl AccessArgs {
                 let question = format!("Remove user `{name}` with all roles?");
                 context.confirm(*careful, &question).await?;
                 client.kv().delete_user(name).await?;
-                context.done(&Named { user: name }, &format!("removed user `{name}`"))
+                context.done(&json!({ "user": name }), &format!("removed user `{name}`"))
             }
         }
     }
@@ -274,11 +275,6 @@ async fn revoke(context: &Context, client: &Client, role: UserRole) -> anyhow::R
         output::note("note: roles count only after `quorate access enable`");
     }
     context.done(&done, &said)
-}
-
-#[derive(Serialize)]
-struct Named<'a> {
-    user: &'a str,
 }
 
 fn print_list(list: &AccessList) -> anyhow::Result<()> {

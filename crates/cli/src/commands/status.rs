@@ -552,13 +552,7 @@ impl TransferLeaderArgs {
             let hint = "it may still move, after a slow transaction; `quorate status` shows the leader, and who lags";
             return Err(Failure::new(Code::Unknown, message).with_hint(hint).into());
         }
-        #[derive(Serialize)]
-        struct Ordered {
-            to: Option<ReplicaId>,
-        }
-        context.done(
-            &Ordered { to },
-            &format!("the leadership has moved to {target}"),
-        )
+        let said = format!("the leadership has moved to {target}");
+        context.done(&serde_json::json!({ "to": to }), &said)
     }
 }

@@ -64,11 +64,6 @@ struct Change {
     previous: Option<Pair>,
 }
 
-#[derive(Serialize)]
-struct Begun {
-    watching_from: u64,
-}
-
 impl WatchArgs {
     /// Runs until stopped, or until `changes` were printed.
     pub(super) async fn run(
@@ -90,7 +85,10 @@ impl WatchArgs {
         let mut watch = kv.watch(options).await?;
         let watching_from = watch.start_revision();
         let said = format!("-- changes from revision {watching_from} on");
-        context.event(&Begun { watching_from }, &said)?;
+        context.event(
+            &serde_json::json!({ "watching_from": watching_from }),
+            &said,
+        )?;
         while left > 0 {
             let event = tokio::select! {
                 event = watch.next() => event,
