@@ -6,6 +6,7 @@ use prost::Message;
 
 use crate::ProofKeys;
 use crate::api::*;
+use crate::convert::Convert;
 use crate::rpc::{reply, request};
 
 /// A message of the API with a protobuf encoding.
@@ -27,11 +28,11 @@ macro_rules! as_protobuf {
                 let message = <$message>::decode(bytes).map_err(|why| {
                     ApiError::invalid(format!("no {}: {why}", stringify!($plain)))
                 })?;
-                Self::try_from(message)
+                Convert::decode(message)
             }
 
             fn into_wire(self) -> Vec<u8> {
-                <$message>::from(self).encode_to_vec()
+                Convert::<$message>::encode(self).encode_to_vec()
             }
         })+
     };

@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status};
 use tower::{ServiceExt, service_fn};
 
 use crate::api::*;
-use crate::convert::{bad_answer, error_of};
+use crate::convert::{Convert, bad_answer, error_of};
 use crate::erased::{self, AnyMessage, Erased};
 use crate::resolver::Lookup;
 use crate::rpc::{Native, reply, request};
@@ -296,7 +296,7 @@ impl ApiClient {
         &self,
         request: WatchRoutes,
     ) -> Result<ApiStream<RouteUpdate>, ApiError> {
-        let message = request::WatchRoutes::from(request);
+        let message: request::WatchRoutes = request.encode();
         (self.watch::<_, reply::WatchRoutes, _>(Native::WatchRoutes, message)).await
     }
 
@@ -308,7 +308,7 @@ impl ApiClient {
         &self,
         request: WatchGroups,
     ) -> Result<ApiStream<WatchItem>, ApiError> {
-        let message = request::WatchGroups::from(request);
+        let message: request::WatchGroups = request.encode();
         (self.watch::<_, reply::WatchGroups, _>(Native::WatchGroups, message)).await
     }
 }
@@ -319,7 +319,7 @@ impl ApiClient {
         &self,
         up: Pin<Box<dyn Stream<Item = NodeUp> + Send>>,
     ) -> BoxFuture<ApiStream<SessionDown>, ApiError> {
-        let (channel, request) = (self.channel(), self.signed(up.map(request::Node::from)));
+        let (channel, request) = (self.channel(), self.signed(up.map(Convert::encode)));
         Box::pin(async move {
             let (mut grpc, path) = ready(channel, Native::Node).await?;
             let codec = SmallBuffers::<request::Node, reply::Node>::default();
@@ -332,7 +332,7 @@ impl ApiClient {
     where
         Q: Message + Default + 'static,
         M: Message + Default + 'static,
-        T: TryFrom<M, Error = ApiError> + 'static,
+        T: Convert<M> + 'static,
     {
         let (channel, request) = (self.channel(), self.signed(message));
         Box::pin(async move {
@@ -360,7 +360,7 @@ impl ApiClient {
 /// The message for a request, or the empty message of an RPC without one.
 macro_rules! message {
     ($message:ty, $request:ident: $plain:ty) => {
-        <$message>::from($request)
+        Convert::<$message>::encode($request)
     };
     ($message:ty) => {
         <$message>::default()
@@ -405,7 +405,7 @@ fn body<T>(response: Result<Response<T>, Status>) -> Result<T, ApiError> {
     (response.map(Response::into_inner)).map_err(|status| error_of(&status))
 }
 
-fn validate<M, T: TryFrom<M, Error = ApiError>>(answer: Result<M, Status>) -> Result<T, ApiError> {
+fn validate<M, T: Convert<M>>(answer: Result<M, Status>) -> Result<T, ApiError> {
     let message = answer.map_err(|status| error_of(&status))?;
-    T::try_from(message).map_err(|why| bad_answer(&why))
+    T::decode(message).map_err(|why| bad_answer(&why))
 }

@@ -7,6 +7,7 @@ mod divergence;
 mod error;
 mod group;
 mod insight;
+mod mapping;
 mod operation;
 mod operation_details;
 mod overload;
@@ -20,36 +21,18 @@ mod stream;
 mod tenure;
 
 use prost::Message;
-use quorate_types::{ContractVersion, GroupName, NAME_BYTES_MAX, NodeName, RequestId};
+use quorate_types::{ContractVersion, NAME_BYTES_MAX, RequestId};
 
 use crate::api::{ApiError, ApiErrorKind, BATCH_MAX, Freshness, Mutation, SPEC_BYTES_MAX};
 use crate::proto;
+use mapping::{decode, required_field, same_fields, same_variants};
 
 pub(crate) use error::status_of;
 pub use error::{error_of, never_sent};
+pub(crate) use mapping::Convert;
 
 /// The result of decoding.
 type Decoded<T> = Result<T, ApiError>;
-
-/// Converts a plain type and its message, in both directions.
-macro_rules! both_ways {
-    ($plain:ident, $message:ident, |$from:ident| $decode:expr, |$to:ident| $encode:expr) => {
-        impl TryFrom<proto::$message> for $plain {
-            type Error = ApiError;
-            fn try_from($from: proto::$message) -> Decoded<Self> {
-                Ok($decode)
-            }
-        }
-
-        impl From<$plain> for proto::$message {
-            fn from($to: $plain) -> Self {
-                $encode
-            }
-        }
-    };
-}
-
-use both_ways;
 
 fn missing(what: &str) -> ApiError {
     ApiError::invalid(format!("field `{what}` is missing"))
@@ -65,23 +48,6 @@ fn not_known(what: &str, value: i32) -> ApiError {
         _ => ApiError::invalid(format!(
             "field `{what}` has the unknown value {value}; upgrade this side"
         )),
-    }
-}
-
-fn group_name(name: &str) -> Decoded<GroupName> {
-    GroupName::new(name).map_err(|why| ApiError::invalid(format!("group name: {why}")))
-}
-
-fn node_name(name: &str) -> Decoded<NodeName> {
-    NodeName::new(name).map_err(|why| ApiError::invalid(format!("node name: {why}")))
-}
-
-/// `None` for an empty name.
-fn node_name_or_none(name: &str) -> Decoded<Option<NodeName>> {
-    if name.is_empty() {
-        Ok(None)
-    } else {
-        node_name(name).map(Some)
     }
 }
 
@@ -139,87 +105,44 @@ fn contract(version: u32) -> Decoded<ContractVersion> {
     Ok(ContractVersion(version))
 }
 
-fn mutation(mutation: Option<proto::Mutation>) -> Decoded<Mutation> {
-    let mutation = required(mutation, "mutation")?;
-    Ok(Mutation {
-        request_id: request_id(&mutation.request_id)?,
-        contract: contract(mutation.contract)?,
-    })
-}
+impl Convert<Option<proto::Mutation>> for Mutation {
+    fn decode(mutation: Option<proto::Mutation>) -> Decoded<Self> {
+        let mutation = required(mutation, "mutation")?;
+        Ok(Self {
+            request_id: request_id(&mutation.request_id)?,
+            contract: contract(mutation.contract)?,
+        })
+    }
 
-fn mutation_to(mutation: Mutation) -> Option<proto::Mutation> {
-    let request_id = mutation.request_id.0.to_be_bytes().to_vec();
-    Some(proto::Mutation {
-        request_id,
-        contract: mutation.contract.0,
-    })
-}
-
-/// A missing field means a linearizable read.
-fn freshness(freshness: Option<proto::Freshness>) -> Freshness {
-    let proto::Freshness {
-        min_revision,
-        stale_ok,
-    } = freshness.unwrap_or_default();
-    Freshness {
-        min_revision: quorate_types::Revision(min_revision),
-        stale_ok,
+    fn encode(self) -> Option<proto::Mutation> {
+        let request_id = self.request_id.0.to_be_bytes().to_vec();
+        Some(proto::Mutation {
+            request_id,
+            contract: self.contract.0,
+        })
     }
 }
 
-fn freshness_to(freshness: Freshness) -> Option<proto::Freshness> {
-    Some(proto::Freshness {
-        min_revision: freshness.min_revision.0,
-        stale_ok: freshness.stale_ok,
-    })
+same_fields! {
+    Freshness <=> Freshness { min_revision, stale_ok }
 }
 
-fn all<T, U>(items: Vec<T>, convert: impl FnMut(T) -> Decoded<U>) -> Decoded<Vec<U>> {
-    items.into_iter().map(convert).collect()
+/// A missing field means a linearizable read.
+impl Convert<Option<proto::Freshness>> for Freshness {
+    fn decode(freshness: Option<proto::Freshness>) -> Decoded<Self> {
+        decode(freshness.unwrap_or_default())
+    }
+
+    fn encode(self) -> Option<proto::Freshness> {
+        Some(self.encode())
+    }
 }
 
 /// The error for an answer that cannot be decoded. A change may have been applied all the same.
 pub(crate) fn bad_answer(why: &ApiError) -> ApiError {
     let message = format!("the server's answer does not decode ({why}); it may have been applied");
-    ApiError {
-        kind: ApiErrorKind::Internal,
-        message,
-        retry_after_ms: None,
-    }
+    ApiError::new(ApiErrorKind::Internal, message)
 }
-
-/// An enum that is encoded as an `i32`.
-trait Coded: Sized {
-    /// Decodes a field that must be set.
-    fn decode(value: i32) -> Decoded<Self>;
-    /// Encodes the value.
-    fn encode(self) -> i32;
-}
-
-/// Maps an enum to its generated counterpart, in both directions.
-macro_rules! same_variants {
-    ($name:ident, $what:literal, [$($variant:ident),+ $(,)?]) => {
-        impl From<crate::api::$name> for crate::proto::$name {
-            fn from(value: crate::api::$name) -> Self {
-                match value { $(crate::api::$name::$variant => Self::$variant,)+ }
-            }
-        }
-
-        impl crate::convert::Coded for crate::api::$name {
-            fn decode(value: i32) -> Result<Self, crate::api::ApiError> {
-                match crate::proto::$name::try_from(value) {
-                    $(Ok(crate::proto::$name::$variant) => Ok(Self::$variant),)+
-                    Ok(crate::proto::$name::Unspecified) | Err(_) => Err(crate::convert::not_known($what, value)),
-                }
-            }
-
-            fn encode(self) -> i32 {
-                crate::proto::$name::from(self).into()
-            }
-        }
-    };
-}
-use same_variants;
 
 #[cfg(test)]
 mod tests;

@@ -18,7 +18,7 @@ use tower::service_fn;
 
 use crate::SmallBuffers;
 use crate::api::*;
-use crate::convert::{error_of, status_of};
+use crate::convert::{Convert, error_of, status_of};
 use crate::erased::{AnyMessage, Encode, Erased, decode_request};
 use crate::rpc::{NATIVE, Native, reply, request};
 
@@ -134,17 +134,17 @@ fn respond<T>(
     async move { answer.await.map(Response::new) }
 }
 
-fn validate<M, T: TryFrom<M, Error = ApiError>>(message: M) -> Result<T, Status> {
-    T::try_from(message).map_err(status_of)
+fn validate<M, T: Convert<M>>(message: M) -> Result<T, Status> {
+    T::decode(message).map_err(status_of)
 }
 
-fn erase<T, M: From<T> + Encode + 'static>(
+fn erase<T: Convert<M>, M: Encode + 'static>(
     answer: Result<T, ApiError>,
 ) -> Result<AnyMessage, Status> {
-    Ok(Box::new(M::from(answer.map_err(status_of)?)))
+    Ok(Box::new(answer.map_err(status_of)?.encode()))
 }
 
-fn items<T: 'static, M: From<T> + Encode + 'static>(
+fn items<T: Convert<M> + 'static, M: Encode + 'static>(
     watch: Result<ApiStream<T>, ApiError>,
 ) -> Result<BoxStream<AnyMessage>, Status> {
     Ok(Box::pin(watch.map_err(status_of)?.map(erase::<T, M>)))
@@ -156,11 +156,11 @@ async fn session(
 ) -> Result<Response<BoxStream<reply::Node>>, Status> {
     let caller = caller(&request);
     let up = request.into_inner().map(|message| match message {
-        Ok(message) => NodeUp::try_from(message),
+        Ok(message) => NodeUp::decode(message),
         Err(status) => Err(error_of(&status)),
     });
     let down = api.session(caller, Box::pin(up)).await.map_err(status_of)?;
-    let down = down.map(|message| message.map(reply::Node::from).map_err(status_of));
+    let down = down.map(|message| message.map(Convert::encode).map_err(status_of));
     Ok(Response::new(Box::pin(down)))
 }
 

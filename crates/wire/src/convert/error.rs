@@ -4,7 +4,7 @@
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
-use super::{Decoded, required};
+use super::{Convert, Decoded, required_field, same_fields};
 use crate::api::{ApiError, ApiErrorKind};
 use crate::proto;
 
@@ -142,30 +142,19 @@ fn chain(status: &Status) -> String {
     text
 }
 
-pub(super) fn info(error: Option<proto::ErrorInfo>) -> Decoded<ApiError> {
-    let proto::ErrorInfo {
-        code,
-        message,
-        retry_after_ms,
-    } = required(error, "error")?;
-    // An unknown code of a newer server: assume nothing.
-    let kind = ApiErrorKind::from_code(&code).unwrap_or(ApiErrorKind::Internal);
-    Ok(ApiError {
-        kind,
-        message,
-        retry_after_ms,
-    })
+same_fields! {
+    ApiError <=> ErrorInfo { kind = code, message, retry_after_ms }
 }
 
-pub(super) fn info_to(error: ApiError) -> proto::ErrorInfo {
-    let ApiError {
-        kind,
-        message,
-        retry_after_ms,
-    } = error;
-    proto::ErrorInfo {
-        code: kind.code().to_owned(),
-        message,
-        retry_after_ms,
+required_field!(ApiError, proto::ErrorInfo, "error");
+
+impl Convert<String> for ApiErrorKind {
+    fn decode(code: String) -> Decoded<Self> {
+        // An unknown code of a newer server: assume nothing.
+        Ok(Self::from_code(&code).unwrap_or(Self::Internal))
+    }
+
+    fn encode(self) -> String {
+        self.code().to_owned()
     }
 }

@@ -2,71 +2,42 @@
 
 use quorate_types::ClusterMode;
 
-use super::access::user;
-use super::{Decoded, both_ways, freshness, freshness_to, mutation, mutation_to};
+use super::{Convert, Decoded, same_fields};
 use crate::api::{ApiError, GetOverload, LimitRate, OverloadView, PinMode};
 use crate::proto;
 
-fn mode(number: i32) -> Decoded<Option<ClusterMode>> {
-    match proto::ClusterMode::try_from(number) {
-        Ok(proto::ClusterMode::Unspecified) => Ok(None),
-        Ok(proto::ClusterMode::Normal) => Ok(Some(ClusterMode::Normal)),
-        Ok(proto::ClusterMode::Degraded) => Ok(Some(ClusterMode::Degraded)),
-        Err(_) => Err(ApiError::invalid(format!("unknown mode {number}"))),
+same_fields! {
+    GetOverload <=> GetOverloadRequest { freshness }
+    OverloadView <=> GetOverloadReply { mode, is_pinned, reasons, rate_limits }
+    PinMode <=> PinModeRequest { mutation, mode }
+    LimitRate <=> LimitRateRequest { mutation, user, per_second }
+}
+
+impl Convert<i32> for Option<ClusterMode> {
+    fn decode(number: i32) -> Decoded<Self> {
+        match proto::ClusterMode::try_from(number) {
+            Ok(proto::ClusterMode::Unspecified) => Ok(None),
+            Ok(proto::ClusterMode::Normal) => Ok(Some(ClusterMode::Normal)),
+            Ok(proto::ClusterMode::Degraded) => Ok(Some(ClusterMode::Degraded)),
+            Err(_) => Err(ApiError::invalid(format!("unknown mode {number}"))),
+        }
+    }
+
+    fn encode(self) -> i32 {
+        i32::from(match self {
+            None => proto::ClusterMode::Unspecified,
+            Some(ClusterMode::Normal) => proto::ClusterMode::Normal,
+            Some(_) => proto::ClusterMode::Degraded,
+        })
     }
 }
 
-fn mode_to(mode: Option<ClusterMode>) -> i32 {
-    i32::from(match mode {
-        None => proto::ClusterMode::Unspecified,
-        Some(ClusterMode::Normal) => proto::ClusterMode::Normal,
-        Some(_) => proto::ClusterMode::Degraded,
-    })
+impl Convert<i32> for ClusterMode {
+    fn decode(number: i32) -> Decoded<Self> {
+        Option::<Self>::decode(number).map(Option::unwrap_or_default)
+    }
+
+    fn encode(self) -> i32 {
+        Some(self).encode()
+    }
 }
-
-both_ways!(
-    GetOverload,
-    GetOverloadRequest,
-    |it| Self::new(freshness(it.freshness)),
-    |it| Self {
-        freshness: freshness_to(it.freshness),
-    }
-);
-
-both_ways!(
-    OverloadView,
-    GetOverloadReply,
-    |it| Self::new(
-        mode(it.mode)?.unwrap_or_default(),
-        it.is_pinned,
-        it.reasons,
-        it.rate_limits.into_iter().collect()
-    ),
-    |it| Self {
-        mode: mode_to(Some(it.mode)),
-        is_pinned: it.is_pinned,
-        reasons: it.reasons,
-        rate_limits: it.rate_limits.into_iter().collect(),
-    }
-);
-
-both_ways!(
-    PinMode,
-    PinModeRequest,
-    |it| Self::new(mutation(it.mutation)?, mode(it.mode)?),
-    |it| Self {
-        mutation: mutation_to(it.mutation),
-        mode: mode_to(it.mode),
-    }
-);
-
-both_ways!(
-    LimitRate,
-    LimitRateRequest,
-    |it| Self::new(mutation(it.mutation)?, user(&it.user)?, it.per_second),
-    |it| Self {
-        mutation: mutation_to(it.mutation),
-        user: it.user.to_string(),
-        per_second: it.per_second,
-    }
-);

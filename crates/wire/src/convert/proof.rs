@@ -1,64 +1,39 @@
 //! Proofs of tenures.
 
 use quorate_keys::PublicKey;
-use quorate_types::{FencingToken, ReplicaId};
+use quorate_types::ReplicaId;
 
-use super::{Decoded, freshness, freshness_to, group_name};
-use crate::ProofKeys;
+use super::{Convert, Decoded, decode, same_fields};
 use crate::api::{ApiError, KeyHistory, ListKeys, ProveTenure, SignedProof};
-use crate::proto;
+use crate::{ProofKeys, proto};
 
-impl TryFrom<proto::ProveTenureRequest> for ProveTenure {
-    type Error = ApiError;
-    fn try_from(request: proto::ProveTenureRequest) -> Decoded<Self> {
-        let token = FencingToken(request.token);
-        Ok(Self {
-            group: group_name(&request.group)?,
-            token: (token != FencingToken::ZERO).then_some(token),
-        })
-    }
+same_fields! {
+    ProveTenure <=> ProveTenureRequest { group, token }
 }
 
-impl From<ProveTenure> for proto::ProveTenureRequest {
-    fn from(request: ProveTenure) -> Self {
-        Self {
-            group: request.group.into(),
-            token: request.token.unwrap_or(FencingToken::ZERO).0,
-        }
-    }
-}
-
-impl TryFrom<proto::ProveTenureReply> for SignedProof {
-    type Error = ApiError;
-    fn try_from(reply: proto::ProveTenureReply) -> Decoded<Self> {
+impl Convert<proto::ProveTenureReply> for SignedProof {
+    fn decode(reply: proto::ProveTenureReply) -> Decoded<Self> {
         Ok(Self(reply.proof))
     }
-}
 
-impl From<SignedProof> for proto::ProveTenureReply {
-    fn from(proof: SignedProof) -> Self {
-        Self { proof: proof.0 }
+    fn encode(self) -> proto::ProveTenureReply {
+        proto::ProveTenureReply { proof: self.0 }
     }
 }
 
-impl TryFrom<proto::ListKeysRequest> for ListKeys {
-    type Error = ApiError;
-    fn try_from(request: proto::ListKeysRequest) -> Decoded<Self> {
-        Ok(Self(freshness(request.freshness)))
+impl Convert<proto::ListKeysRequest> for ListKeys {
+    fn decode(request: proto::ListKeysRequest) -> Decoded<Self> {
+        decode(request.freshness).map(Self)
+    }
+
+    fn encode(self) -> proto::ListKeysRequest {
+        let freshness = self.0.encode();
+        proto::ListKeysRequest { freshness }
     }
 }
 
-impl From<ListKeys> for proto::ListKeysRequest {
-    fn from(request: ListKeys) -> Self {
-        Self {
-            freshness: freshness_to(request.0),
-        }
-    }
-}
-
-impl TryFrom<proto::ListKeysReply> for ProofKeys {
-    type Error = ApiError;
-    fn try_from(reply: proto::ListKeysReply) -> Decoded<Self> {
+impl Convert<proto::ListKeysReply> for ProofKeys {
+    fn decode(reply: proto::ListKeysReply) -> Decoded<Self> {
         let key = |found: proto::MemberKey| {
             let key = found.key.try_into();
             let key = key.map_err(|_| ApiError::invalid("a public key has not 32 bytes"))?;
@@ -69,33 +44,27 @@ impl TryFrom<proto::ListKeysReply> for ProofKeys {
             keys: reply.keys.into_iter().map(key).collect::<Decoded<_>>()?,
         })
     }
-}
 
-impl From<ProofKeys> for proto::ListKeysReply {
-    fn from(keys: ProofKeys) -> Self {
+    fn encode(self) -> proto::ListKeysReply {
         let key = |(member, key): (ReplicaId, PublicKey)| proto::MemberKey {
             member: member.0,
             key: key.0.to_vec(),
         };
-        Self {
-            issuer: keys.issuer,
-            keys: keys.keys.into_iter().map(key).collect(),
+        proto::ListKeysReply {
+            issuer: self.issuer,
+            keys: self.keys.into_iter().map(key).collect(),
         }
     }
 }
 
-impl TryFrom<proto::ListKeyHistoryReply> for KeyHistory {
-    type Error = ApiError;
-    fn try_from(reply: proto::ListKeyHistoryReply) -> Decoded<Self> {
-        Self::decode(&reply.history)
+impl Convert<proto::ListKeyHistoryReply> for KeyHistory {
+    fn decode(reply: proto::ListKeyHistoryReply) -> Decoded<Self> {
+        KeyHistory::decode(&reply.history)
             .ok_or_else(|| ApiError::invalid("the history of keys is damaged"))
     }
-}
 
-impl From<KeyHistory> for proto::ListKeyHistoryReply {
-    fn from(history: KeyHistory) -> Self {
-        Self {
-            history: history.encode(),
-        }
+    fn encode(self) -> proto::ListKeyHistoryReply {
+        let history = KeyHistory::encode(&self);
+        proto::ListKeyHistoryReply { history }
     }
 }

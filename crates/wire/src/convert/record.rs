@@ -2,61 +2,42 @@
 
 use proto::prove_record_request::What;
 use proto::record_subject::Subject as Named;
-use quorate_record::{Hash, Subject};
 
-use super::{Decoded, freshness, freshness_to, group_name, missing, node_name};
-use crate::api::{ApiError, ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
+use super::{Convert, Decoded, decode, required, same_fields};
+use crate::api::*;
 use crate::proto;
 
-fn subject(named: proto::RecordSubject) -> Decoded<Subject> {
-    Ok(match named.subject.ok_or_else(|| missing("subject"))? {
-        Named::Group(name) => Subject::Group(group_name(&name)?),
-        Named::Node(name) => Subject::Node(node_name(&name)?),
-        Named::User(name) => Subject::User(name),
-        Named::Key(key) => Subject::Key(key),
-        Named::Servers(_) => Subject::Servers,
-    })
+same_fields! {
+    ReadRecord <=> ReadRecordRequest { freshness, from, items_max, about }
 }
 
-fn subject_to(subject: Subject) -> proto::RecordSubject {
-    let subject = match subject {
-        Subject::Group(name) => Named::Group(name.to_string()),
-        Subject::Node(name) => Named::Node(name.to_string()),
-        Subject::User(name) => Named::User(name),
-        Subject::Key(key) => Named::Key(key),
-        Subject::Servers => Named::Servers(true),
-    };
-    proto::RecordSubject {
-        subject: Some(subject),
-    }
-}
-
-impl TryFrom<proto::ReadRecordRequest> for ReadRecord {
-    type Error = ApiError;
-    fn try_from(request: proto::ReadRecordRequest) -> Decoded<Self> {
-        Ok(Self {
-            freshness: freshness(request.freshness),
-            from: request.from,
-            items_max: request.items_max,
-            about: request.about.map(subject).transpose()?,
+impl Convert<proto::RecordSubject> for Subject {
+    fn decode(named: proto::RecordSubject) -> Decoded<Self> {
+        Ok(match required(named.subject, "subject")? {
+            Named::Group(name) => Self::Group(decode(name)?),
+            Named::Node(name) => Self::Node(decode(name)?),
+            Named::User(name) => Self::User(name),
+            Named::Key(key) => Self::Key(key),
+            Named::Servers(_) => Self::Servers,
         })
     }
-}
 
-impl From<ReadRecord> for proto::ReadRecordRequest {
-    fn from(request: ReadRecord) -> Self {
-        Self {
-            freshness: freshness_to(request.freshness),
-            from: request.from,
-            items_max: request.items_max,
-            about: request.about.map(subject_to),
+    fn encode(self) -> proto::RecordSubject {
+        let subject = match self {
+            Self::Group(name) => Named::Group(name.to_string()),
+            Self::Node(name) => Named::Node(name.to_string()),
+            Self::User(name) => Named::User(name),
+            Self::Key(key) => Named::Key(key),
+            Self::Servers => Named::Servers(true),
+        };
+        proto::RecordSubject {
+            subject: Some(subject),
         }
     }
 }
 
-impl TryFrom<proto::ReadRecordReply> for RecordPage {
-    type Error = ApiError;
-    fn try_from(reply: proto::ReadRecordReply) -> Decoded<Self> {
+impl Convert<proto::ReadRecordReply> for RecordPage {
+    fn decode(reply: proto::ReadRecordReply) -> Decoded<Self> {
         Ok(Self {
             items: reply.numbers.into_iter().zip(reply.items).collect(),
             next: reply.next,
@@ -64,47 +45,42 @@ impl TryFrom<proto::ReadRecordReply> for RecordPage {
             size: reply.size,
             is_on: reply.is_on,
             key_prefixes: reply.key_prefixes,
-            kept_ms: Some(reply.kept_ms).filter(|kept| *kept > 0),
+            kept_ms: decode(reply.kept_ms)?,
             checkpoint: reply.checkpoint,
         })
     }
-}
 
-impl From<RecordPage> for proto::ReadRecordReply {
-    fn from(page: RecordPage) -> Self {
-        let (numbers, items) = page.items.into_iter().unzip();
-        Self {
+    fn encode(self) -> proto::ReadRecordReply {
+        let (numbers, items) = self.items.into_iter().unzip();
+        proto::ReadRecordReply {
             numbers,
             items,
-            next: page.next,
-            complete_from: page.complete_from,
-            size: page.size,
-            is_on: page.is_on,
-            key_prefixes: page.key_prefixes,
-            kept_ms: page.kept_ms.unwrap_or(0),
-            checkpoint: page.checkpoint,
+            next: self.next,
+            complete_from: self.complete_from,
+            size: self.size,
+            is_on: self.is_on,
+            key_prefixes: self.key_prefixes,
+            kept_ms: self.kept_ms.unwrap_or(0),
+            checkpoint: self.checkpoint,
         }
     }
 }
 
-impl TryFrom<proto::ProveRecordRequest> for ProveRecord {
-    type Error = ApiError;
-    fn try_from(request: proto::ProveRecordRequest) -> Decoded<Self> {
+impl Convert<proto::ProveRecordRequest> for ProveRecord {
+    fn decode(request: proto::ProveRecordRequest) -> Decoded<Self> {
         Ok(Self {
-            freshness: freshness(request.freshness),
-            what: match request.what.ok_or_else(|| missing("what"))? {
+            freshness: decode(request.freshness)?,
+            what: match required(request.what, "what")? {
                 What::Item(number) => ProvenRecord::Item(number),
                 What::SizeBefore(size) => ProvenRecord::Continues(size),
             },
         })
     }
-}
 
-impl From<ProveRecord> for proto::ProveRecordRequest {
-    fn from(request: ProveRecord) -> Self {
-        Self {
-            freshness: freshness_to(request.freshness),
-            what: Some(match request.what {
+    fn encode(self) -> proto::ProveRecordRequest {
+        proto::ProveRecordRequest {
+            freshness: self.freshness.encode(),
+            what: Some(match self.what {
                 ProvenRecord::Item(number) => What::Item(number),
                 ProvenRecord::Continues(size) => What::SizeBefore(size),
             }),
@@ -112,9 +88,8 @@ impl From<ProveRecord> for proto::ProveRecordRequest {
     }
 }
 
-impl TryFrom<proto::ProveRecordReply> for RecordProof {
-    type Error = ApiError;
-    fn try_from(reply: proto::ProveRecordReply) -> Decoded<Self> {
+impl Convert<proto::ProveRecordReply> for RecordProof {
+    fn decode(reply: proto::ProveRecordReply) -> Decoded<Self> {
         let hash = |bytes: Vec<u8>| {
             let hash = bytes.try_into().map(Hash);
             hash.map_err(|_| ApiError::invalid("`hashes` must have 32 bytes each"))
@@ -124,13 +99,11 @@ impl TryFrom<proto::ProveRecordReply> for RecordProof {
             hashes: reply.hashes.into_iter().map(hash).collect::<Decoded<_>>()?,
         })
     }
-}
 
-impl From<RecordProof> for proto::ProveRecordReply {
-    fn from(proof: RecordProof) -> Self {
-        let hashes = proof.hashes.into_iter();
-        Self {
-            checkpoint: proof.checkpoint,
+    fn encode(self) -> proto::ProveRecordReply {
+        let hashes = self.hashes.into_iter();
+        proto::ProveRecordReply {
+            checkpoint: self.checkpoint,
             hashes: hashes.map(|hash| hash.0.to_vec()).collect(),
         }
     }

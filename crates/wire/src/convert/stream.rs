@@ -2,18 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_types::{ClusterId, ContractVersion, DirectiveSeq, Revision};
+use quorate_types::{ClusterId, ContractVersion, DirectiveSeq, GroupName, Revision};
 
-use super::error::{info, info_to};
-use super::tenure::{
-    configuration, configuration_to, directive, directive_to, report, report_to, session,
-    session_to, standing, standing_to, tenure, tenure_to,
-};
-use super::{Decoded, all, batch_size, contract, group, group_name, request_id, required};
-use crate::api::{
-    ApiError, ContenderSpec, NodeDown, NodeUp, REASON_BYTES_MAX, RequestDone, WatchGroups,
-    WatchItem,
-};
+use super::{Convert, Decoded, batch_size, contract, decode, request_id, required};
+use crate::api::*;
 use crate::proto::{self, node_down, node_up, watch_item};
 
 fn contracts(min: u32, max: u32) -> Decoded<RangeInclusive<ContractVersion>> {
@@ -44,9 +36,27 @@ fn reason(reason: String) -> Decoded<String> {
     )))
 }
 
-impl TryFrom<proto::NodeUp> for NodeUp {
-    type Error = ApiError;
-    fn try_from(up: proto::NodeUp) -> Decoded<Self> {
+impl Convert<proto::ContendEntry> for (GroupName, ContenderSpec) {
+    fn decode(entry: proto::ContendEntry) -> Decoded<Self> {
+        let spec = ContenderSpec {
+            priority: entry.priority,
+            configuration: decode(entry.configuration)?,
+        };
+        Ok((decode(entry.group)?, spec))
+    }
+
+    fn encode(self) -> proto::ContendEntry {
+        let (group, spec) = self;
+        proto::ContendEntry {
+            group: group.encode(),
+            priority: spec.priority,
+            configuration: spec.configuration.encode(),
+        }
+    }
+}
+
+impl Convert<proto::NodeUp> for NodeUp {
+    fn decode(up: proto::NodeUp) -> Decoded<Self> {
         use node_up::Message;
         Ok(match required(up.message, "message")? {
             Message::Open(open) => {
@@ -54,7 +64,7 @@ impl TryFrom<proto::NodeUp> for NodeUp {
                 Self::Open {
                     request_id: request_id(&open.request_id)?,
                     ttl_ms: open.ttl_ms,
-                    node: open.node.map(group::node_spec).transpose()?,
+                    node: decode(open.node)?,
                     contract_min: *contracts.start(),
                     contract_max: *contracts.end(),
                 }
@@ -62,7 +72,7 @@ impl TryFrom<proto::NodeUp> for NodeUp {
             Message::Resume(resume) => {
                 let contracts = contracts(resume.contract_min, resume.contract_max)?;
                 Self::Resume {
-                    session: session(resume.session)?,
+                    session: decode(resume.session)?,
                     processed: DirectiveSeq(resume.processed),
                     contract_min: *contracts.start(),
                     contract_max: *contracts.end(),
@@ -79,16 +89,7 @@ impl TryFrom<proto::NodeUp> for NodeUp {
             },
             Message::Contend(contend) => {
                 batch_size("groups", contend.entries.len())?;
-                let entries = all(contend.entries, |entry| {
-                    let configuration = configuration(entry.configuration)?;
-                    Ok((
-                        group_name(&entry.group)?,
-                        ContenderSpec {
-                            priority: entry.priority,
-                            configuration,
-                        },
-                    ))
-                })?;
+                let entries = decode(contend.entries)?;
                 Self::Contend {
                     request_seq: request_seq(contend.request_seq)?,
                     entries,
@@ -96,7 +97,7 @@ impl TryFrom<proto::NodeUp> for NodeUp {
             }
             Message::Withdraw(withdraw) => {
                 batch_size("groups", withdraw.groups.len())?;
-                let groups = all(withdraw.groups, |name| group_name(&name))?;
+                let groups = decode(withdraw.groups)?;
                 Self::Withdraw {
                     request_seq: request_seq(withdraw.request_seq)?,
                     groups,
@@ -107,30 +108,28 @@ impl TryFrom<proto::NodeUp> for NodeUp {
                 let request_seq = request_seq(reports.request_seq)?;
                 Self::Report {
                     request_seq,
-                    reports: all(reports.reports, report)?,
+                    reports: decode(reports.reports)?,
                 }
             }
             Message::ReportFaulty(report) => Self::ReportFaulty {
                 request_seq: request_seq(report.request_seq)?,
-                tenure: tenure(report.tenure)?,
+                tenure: decode(report.tenure)?,
                 reason: reason(report.reason)?,
             },
             Message::WithdrawReport(withdraw) => Self::WithdrawReport {
                 request_seq: request_seq(withdraw.request_seq)?,
-                tenure: tenure(withdraw.tenure)?,
+                tenure: decode(withdraw.tenure)?,
             },
             Message::Close(close) => Self::Close {
                 request_seq: request_seq(close.request_seq)?,
             },
         })
     }
-}
 
-impl From<NodeUp> for proto::NodeUp {
-    fn from(up: NodeUp) -> Self {
+    fn encode(self) -> proto::NodeUp {
         use node_up::Message;
-        let message = match up {
-            NodeUp::Open {
+        let message = match self {
+            Self::Open {
                 request_id,
                 ttl_ms,
                 node,
@@ -139,22 +138,22 @@ impl From<NodeUp> for proto::NodeUp {
             } => Message::Open(proto::Open {
                 request_id: request_id.0.to_be_bytes().to_vec(),
                 ttl_ms,
-                node: node.map(group::node_spec_to),
+                node: node.encode(),
                 contract_min: contract_min.0,
                 contract_max: contract_max.0,
             }),
-            NodeUp::Resume {
+            Self::Resume {
                 session,
                 processed,
                 contract_min,
                 contract_max,
             } => Message::Resume(proto::Resume {
-                session: session_to(session),
+                session: session.encode(),
                 processed: processed.0,
                 contract_min: contract_min.0,
                 contract_max: contract_max.0,
             }),
-            NodeUp::KeepAlive {
+            Self::KeepAlive {
                 seq,
                 clock_ms,
                 healthy,
@@ -163,73 +162,57 @@ impl From<NodeUp> for proto::NodeUp {
                 clock_ms,
                 healthy,
             }),
-            NodeUp::Contend {
+            Self::Contend {
                 request_seq,
                 entries,
-            } => {
-                let entries = entries
-                    .into_iter()
-                    .map(|(group, spec)| proto::ContendEntry {
-                        group: group.into(),
-                        priority: spec.priority,
-                        configuration: configuration_to(spec.configuration),
-                    });
-                Message::Contend(proto::Contend {
-                    request_seq,
-                    entries: entries.collect(),
-                })
-            }
-            NodeUp::Withdraw {
+            } => Message::Contend(proto::Contend {
+                request_seq,
+                entries: entries.encode(),
+            }),
+            Self::Withdraw {
                 request_seq,
                 groups,
-            } => {
-                let groups = groups.into_iter().map(String::from).collect();
-                Message::Withdraw(proto::Withdraw {
-                    request_seq,
-                    groups,
-                })
-            }
-            NodeUp::Report {
+            } => Message::Withdraw(proto::Withdraw {
+                request_seq,
+                groups: groups.encode(),
+            }),
+            Self::Report {
                 request_seq,
                 reports,
-            } => {
-                let reports = reports.into_iter().map(report_to).collect();
-                Message::Report(proto::Reports {
-                    request_seq,
-                    reports,
-                })
-            }
-            NodeUp::ReportFaulty {
+            } => Message::Report(proto::Reports {
+                request_seq,
+                reports: reports.encode(),
+            }),
+            Self::ReportFaulty {
                 request_seq,
                 tenure,
                 reason,
             } => Message::ReportFaulty(proto::ReportFaulty {
                 request_seq,
-                tenure: tenure_to(tenure),
+                tenure: tenure.encode(),
                 reason,
             }),
-            NodeUp::WithdrawReport {
+            Self::WithdrawReport {
                 request_seq,
                 tenure,
             } => Message::WithdrawReport(proto::WithdrawReport {
                 request_seq,
-                tenure: tenure_to(tenure),
+                tenure: tenure.encode(),
             }),
-            NodeUp::Close { request_seq } => Message::Close(proto::Close { request_seq }),
+            Self::Close { request_seq } => Message::Close(proto::Close { request_seq }),
         };
-        Self {
+        proto::NodeUp {
             message: Some(message),
         }
     }
 }
 
-impl TryFrom<proto::NodeDown> for NodeDown {
-    type Error = ApiError;
-    fn try_from(down: proto::NodeDown) -> Decoded<Self> {
+impl Convert<proto::NodeDown> for NodeDown {
+    fn decode(down: proto::NodeDown) -> Decoded<Self> {
         use node_down::Message;
         Ok(match required(down.message, "message")? {
             Message::Opened(opened) => Self::Opened {
-                session: session(opened.session)?,
+                session: decode(opened.session)?,
                 ttl_ms: opened.ttl_ms,
                 ttl_ms_min_safe: opened.ttl_ms_min_safe,
                 contract: contract(opened.contract)?,
@@ -250,17 +233,17 @@ impl TryFrom<proto::NodeDown> for NodeDown {
                     "a directive about a shard needs `SessionDown`",
                 ));
             }
-            Message::Directive(message) => Self::Directive(directive(message)?),
+            Message::Directive(message) => Self::Directive(decode(message)?),
             Message::Standing(message) => Self::Standing {
                 directive_seq: DirectiveSeq(message.directive_seq),
-                tenures: all(message.tenures, standing)?,
+                tenures: decode(message.tenures)?,
             },
             Message::RequestDone(done) => {
                 let outcome = match done.error {
-                    Some(error) => Err(info(Some(error))?),
+                    Some(error) => Err(decode(error)?),
                     None => Ok(RequestDone {
                         revision: Revision(done.revision),
-                        refused: all(done.refused, |item| Ok((item.position, info(item.error)?)))?,
+                        refused: decode(done.refused)?,
                     }),
                 };
                 Self::RequestDone {
@@ -273,24 +256,22 @@ impl TryFrom<proto::NodeDown> for NodeDown {
             },
             Message::Refused(proto::Refused { request_seq, error }) => Self::Refused {
                 request_seq,
-                error: info(error)?,
+                error: decode(error)?,
             },
         })
     }
-}
 
-impl From<NodeDown> for proto::NodeDown {
-    fn from(down: NodeDown) -> Self {
+    fn encode(self) -> proto::NodeDown {
         use node_down::Message;
-        let message = match down {
-            NodeDown::Opened {
+        let message = match self {
+            Self::Opened {
                 session,
                 ttl_ms,
                 ttl_ms_min_safe,
                 contract,
                 cluster,
             } => Message::Opened(proto::Opened {
-                session: session_to(session),
+                session: session.encode(),
                 ttl_ms,
                 ttl_ms_min_safe,
                 contract: contract.0,
@@ -298,7 +279,7 @@ impl From<NodeDown> for proto::NodeDown {
                 drift_ppm: None,
                 node: None,
             }),
-            NodeDown::KeptAlive {
+            Self::KeptAlive {
                 seq,
                 ttl_ms,
                 directive_seq,
@@ -307,83 +288,68 @@ impl From<NodeDown> for proto::NodeDown {
                 ttl_ms,
                 directive_seq: directive_seq.0,
             }),
-            NodeDown::SessionGone => Message::SessionGone(proto::SessionGone {}),
-            NodeDown::Directive(message) => Message::Directive(directive_to(message)),
-            NodeDown::Standing {
+            Self::SessionGone => Message::SessionGone(proto::SessionGone {}),
+            Self::Directive(message) => Message::Directive(message.encode()),
+            Self::Standing {
                 directive_seq,
                 tenures,
             } => Message::Standing(proto::Standing {
                 directive_seq: directive_seq.0,
-                tenures: tenures.into_iter().map(standing_to).collect(),
+                tenures: tenures.encode(),
                 replicas: Vec::new(),
             }),
-            NodeDown::RequestDone {
+            Self::RequestDone {
                 request_seq,
                 outcome,
             } => Message::RequestDone(match outcome {
-                Ok(RequestDone { revision, refused }) => {
-                    let refused = refused
-                        .into_iter()
-                        .map(|(position, error)| proto::ItemRefusal {
-                            position,
-                            error: Some(info_to(error)),
-                        });
-                    let refused = refused.collect();
-                    proto::RequestDone {
-                        request_seq,
-                        revision: revision.0,
-                        refused,
-                        error: None,
-                    }
-                }
+                Ok(RequestDone { revision, refused }) => proto::RequestDone {
+                    request_seq,
+                    revision: revision.0,
+                    refused: refused.encode(),
+                    error: None,
+                },
                 Err(error) => proto::RequestDone {
                     request_seq,
                     revision: 0,
                     refused: Vec::new(),
-                    error: Some(info_to(error)),
+                    error: error.encode(),
                 },
             }),
-            NodeDown::RequestUnknown { request_seq } => {
+            Self::RequestUnknown { request_seq } => {
                 Message::RequestUnknown(proto::RequestUnknown { request_seq })
             }
-            NodeDown::Refused { request_seq, error } => Message::Refused(proto::Refused {
+            Self::Refused { request_seq, error } => Message::Refused(proto::Refused {
                 request_seq,
-                error: Some(info_to(error)),
+                error: error.encode(),
             }),
         };
-        Self {
+        proto::NodeDown {
             message: Some(message),
         }
     }
 }
 
-impl TryFrom<proto::WatchGroupsRequest> for WatchGroups {
-    type Error = ApiError;
-    fn try_from(request: proto::WatchGroupsRequest) -> Decoded<Self> {
+impl Convert<proto::WatchGroupsRequest> for WatchGroups {
+    fn decode(request: proto::WatchGroupsRequest) -> Decoded<Self> {
         Ok(Self {
             prefix: super::prefix(request.prefix)?,
             min_revision: Revision(request.min_revision),
         })
     }
-}
 
-impl From<WatchGroups> for proto::WatchGroupsRequest {
-    fn from(request: WatchGroups) -> Self {
-        Self {
-            prefix: request.prefix,
-            min_revision: request.min_revision.0,
+    fn encode(self) -> proto::WatchGroupsRequest {
+        proto::WatchGroupsRequest {
+            prefix: self.prefix,
+            min_revision: self.min_revision.0,
         }
     }
 }
 
-impl TryFrom<proto::WatchItem> for WatchItem {
-    type Error = ApiError;
-    fn try_from(item: proto::WatchItem) -> Decoded<Self> {
+impl Convert<proto::WatchItem> for WatchItem {
+    fn decode(item: proto::WatchItem) -> Decoded<Self> {
         use watch_item::Item;
         Ok(match required(item.item, "item")? {
-            Item::SnapshotChunk(chunk) => {
-                Self::SnapshotChunk(all(chunk.groups, |group| group::state(Some(group)))?)
-            }
+            Item::SnapshotChunk(chunk) => Self::SnapshotChunk(decode(chunk.groups)?),
             Item::SnapshotEnd(proto::SnapshotEnd { revision }) => Self::SnapshotEnd {
                 revision: Revision(revision),
             },
@@ -393,7 +359,7 @@ impl TryFrom<proto::WatchItem> for WatchItem {
                 deleted,
             }) => Self::Delta {
                 revision: Revision(revision),
-                group: group::state(group)?,
+                group: decode(group)?,
                 deleted,
             },
             Item::Progress(proto::Progress { revision }) => Self::Progress {
@@ -402,32 +368,30 @@ impl TryFrom<proto::WatchItem> for WatchItem {
             Item::Resync(proto::Resync { reason }) => Self::Resync { reason },
         })
     }
-}
 
-impl From<WatchItem> for proto::WatchItem {
-    fn from(item: WatchItem) -> Self {
+    fn encode(self) -> proto::WatchItem {
         use watch_item::Item;
-        let item = match item {
-            WatchItem::SnapshotChunk(groups) => Item::SnapshotChunk(proto::SnapshotChunk {
-                groups: groups.into_iter().map(group::state_to).collect(),
+        let item = match self {
+            Self::SnapshotChunk(groups) => Item::SnapshotChunk(proto::SnapshotChunk {
+                groups: groups.encode(),
             }),
-            WatchItem::SnapshotEnd { revision } => Item::SnapshotEnd(proto::SnapshotEnd {
+            Self::SnapshotEnd { revision } => Item::SnapshotEnd(proto::SnapshotEnd {
                 revision: revision.0,
             }),
-            WatchItem::Delta {
+            Self::Delta {
                 revision,
                 group,
                 deleted,
             } => Item::Delta(proto::Delta {
                 revision: revision.0,
-                group: Some(group::state_to(group)),
+                group: group.encode(),
                 deleted,
             }),
-            WatchItem::Progress { revision } => Item::Progress(proto::Progress {
+            Self::Progress { revision } => Item::Progress(proto::Progress {
                 revision: revision.0,
             }),
-            WatchItem::Resync { reason } => Item::Resync(proto::Resync { reason }),
+            Self::Resync { reason } => Item::Resync(proto::Resync { reason }),
         };
-        Self { item: Some(item) }
+        proto::WatchItem { item: Some(item) }
     }
 }

@@ -28,11 +28,11 @@ fn node(name: &str) -> NodeName {
 /// Encodes a value to bytes, decodes it, and expects the same value.
 fn check<T, P>(value: T)
 where
-    T: Clone + Debug + PartialEq + TryFrom<P, Error = ApiError>,
-    P: From<T> + Message + Default,
+    T: Clone + Debug + PartialEq + Convert<P>,
+    P: Message + Default,
 {
-    let bytes = P::from(value.clone()).encode_to_vec();
-    let decoded = T::try_from(P::decode(bytes.as_slice()).unwrap());
+    let bytes = value.clone().encode().encode_to_vec();
+    let decoded = T::decode(P::decode(bytes.as_slice()).unwrap());
     assert_eq!(decoded, Ok(value));
 }
 
@@ -873,7 +873,7 @@ fn refused<T: Debug>(decoded: Result<T, ApiError>, words: &str) {
 #[test]
 fn bad_input_is_refused_and_says_why() {
     let good = || {
-        proto::CreateGroupsRequest::from(CreateGroups {
+        Convert::<proto::CreateGroupsRequest>::encode(CreateGroups {
             mutation: mutation(),
             groups: vec![(name("g"), spec())],
         })
@@ -881,7 +881,7 @@ fn bad_input_is_refused_and_says_why() {
     let decode = |change: &dyn Fn(&mut proto::CreateGroupsRequest)| {
         let mut request = good();
         change(&mut request);
-        CreateGroups::try_from(request)
+        CreateGroups::decode(request)
     };
     assert!(decode(&|_| {}).is_ok());
     refused(decode(&|r| r.mutation = None), "`mutation` is missing");
@@ -930,12 +930,12 @@ fn bad_input_is_refused_and_says_why() {
 fn bad_stream_messages_are_refused_and_say_why() {
     use proto::node_up::Message;
     let decode = |message: Message| {
-        NodeUp::try_from(proto::NodeUp {
+        NodeUp::decode(proto::NodeUp {
             message: Some(message),
         })
     };
     refused(
-        NodeUp::try_from(proto::NodeUp { message: None }),
+        NodeUp::decode(proto::NodeUp { message: None }),
         "`message` is missing",
     );
     refused(
