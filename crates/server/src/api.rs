@@ -190,29 +190,24 @@ impl ApiState {
         self.await_leader(caller).await?;
         if command.feature_level() > self.publisher.version().state.feature_level() {
             // The refusal would be final, and a server that has just started is behind its log.
-            self.version_at(&caller.context, Freshness::default())
-                .await?;
+            self.latest(&caller.context).await?;
             self.await_first_level(command.feature_level()).await;
         }
-        match self
-            .calls
-            .call(
-                &caller.context,
-                self.proposal(
-                    caller.principal.clone(),
-                    caller.trace,
-                    request,
-                    contract,
-                    command,
-                ),
-            )
-            .await
-        {
+        let (principal, trace) = (caller.principal.clone(), caller.trace);
+        let proposal = self.proposal(principal, trace, request, contract, command);
+        match self.calls.call(&caller.context, proposal).await {
             Response::Applied { outcome, index } => Ok((outcome, index)),
             Response::Refused(refused) => Err(refusal::of(refused)),
             Response::Unknown => Err(ApiError::unknown_outcome("no outcome was reported in time")),
             other => unreachable!("a proposal was answered with {other:?}"),
         }
+    }
+
+    /// Like [`propose`](Self::propose), for a command that needs no request id.
+    async fn propose_unkeyed(&self, caller: &Caller, command: Command) -> Result<Reply, ApiError> {
+        let proposed = self.propose(caller, RequestKey::Unkeyed, api::CONTRACT, command);
+        let (outcome, _) = proposed.await?;
+        outcome.map_err(|rejection| refusal::of_rejection(&rejection))
     }
 
     /// A new cluster raises its feature level a moment after its first election.
@@ -266,12 +261,8 @@ impl ApiState {
 
     /// Like [`propose_as`](Self::propose_as), in the servers' own name.
     pub(crate) async fn propose_own(&self, context: &CallContext, command: Command) -> bool {
-        self.propose_as(
-            context,
-            Principal::new(quorate_coord::SERVERS).expect("a valid name"),
-            command,
-        )
-        .await
+        let servers = Principal::new(quorate_coord::SERVERS).expect("a valid name");
+        self.propose_as(context, servers, command).await
     }
 
     /// Proposes a command that no client has sent. True once this server sees its effect.
@@ -284,23 +275,14 @@ impl ApiState {
         if self.publisher.version().state.feature_level() < command.feature_level() {
             return false;
         }
-        let request = self.proposal(
-            user,
-            context.trace(),
-            RequestKey::Unkeyed,
-            api::CONTRACT,
-            command,
-        );
-        let Response::Applied {
-            index,
-            outcome: Ok(_),
-        } = self.calls.call(context, request).await
-        else {
-            return false;
-        };
-        tokio::time::timeout(REACH_TIMEOUT, self.publisher.reached(index, Revision::ZERO))
-            .await
-            .is_ok()
+        let trace = context.trace();
+        let request = self.proposal(user, trace, RequestKey::Unkeyed, api::CONTRACT, command);
+        match self.calls.call(context, request).await {
+            Response::Applied { index, outcome } if outcome.is_ok() => {
+                self.reach(index, Revision::ZERO).await.is_ok()
+            }
+            _ => false,
+        }
     }
 
     /// Proposes a change by a caller without a session, and waits for its reply.
@@ -323,11 +305,8 @@ impl ApiState {
         let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
         // Wait briefly for this server to apply the change, so that the caller reads its own write.
         // The change stands even if this server lags.
-        let _ = tokio::time::timeout(
-            Duration::from_secs(1),
-            self.publisher.reached(index, Revision::ZERO),
-        )
-        .await;
+        let reached = self.publisher.reached(index, Revision::ZERO);
+        let _ = tokio::time::timeout(Duration::from_secs(1), reached).await;
         Ok(reply)
     }
 
@@ -394,6 +373,16 @@ impl ApiState {
         Ok(version)
     }
 
+    /// Like [`read`](Self::read), with the right that most reads need.
+    async fn view(
+        &self,
+        caller: &Caller,
+        freshness: Freshness,
+        on: Option<&str>,
+    ) -> Result<Arc<Version>, ApiError> {
+        self.read(caller, freshness, Action::View, on).await
+    }
+
     /// Waits for the turn of a read that visits many groups.
     async fn admit_list(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let admitted = self
@@ -434,22 +423,22 @@ impl ApiState {
         } else {
             self.read_index(context).await?
         };
-        match tokio::time::timeout(
-            REACH_TIMEOUT,
-            self.publisher.reached(index, freshness.min_revision),
-        )
-        .await
-        {
-            Ok(version) => Ok(version),
-            Err(_) => {
-                let at = self.publisher.version().state.revision();
-                let message = format!(
-                    "this server is at revision {at}, but {} was requested",
-                    freshness.min_revision
-                );
-                Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100))
-            }
-        }
+        self.reach(index, freshness.min_revision).await
+    }
+
+    /// A version with everything that was committed before the call.
+    async fn latest(&self, context: &CallContext) -> Result<Arc<Version>, ApiError> {
+        self.version_at(context, Freshness::default()).await
+    }
+
+    /// Waits until this server has applied an index and a revision, or for [`REACH_TIMEOUT`].
+    async fn reach(&self, index: LogIndex, revision: Revision) -> Result<Arc<Version>, ApiError> {
+        let reached = tokio::time::timeout(REACH_TIMEOUT, self.publisher.reached(index, revision));
+        reached.await.map_err(|_| {
+            let at = self.publisher.version().state.revision();
+            let message = format!("this server is at revision {at}, but {revision} was requested");
+            ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100)
+        })
     }
 
     /// Returns an index that covers everything committed before the call.

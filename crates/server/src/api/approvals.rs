@@ -73,17 +73,11 @@ fn describe(change: &MemberChange, known: &Configuration) -> String {
 impl ApiState {
     /// The action whose approvals a change of the members needs.
     fn action_of(&self, change: &MemberChange) -> Action {
+        let state = &self.publisher.version().state;
         match change {
             MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
             MemberChange::Reshape { .. } => Action::Reshape,
-            _ if !self
-                .publisher
-                .version()
-                .state
-                .has(Rule::MemberChangesByEffect) =>
-            {
-                Action::ChangeMembers
-            }
+            _ if !state.has(Rule::MemberChangesByEffect) => Action::ChangeMembers,
             MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
             MemberChange::Promote { .. } => Action::Reshape,
             MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {
@@ -155,7 +149,7 @@ impl ApiState {
         caller: &Caller,
         request: api::ListChanges,
     ) -> Result<api::ChangeList, ApiError> {
-        let version = self.read(caller, request.0, Action::View, None).await?;
+        let version = self.view(caller, request.0, None).await?;
         let _permit = self.admit_list(caller).await?;
         let (state, now) = (&version.state, version.cluster_time_now());
         let mut bytes = 0;
@@ -215,10 +209,7 @@ impl ApiState {
                 api::Decision::Override { reason } => coord::Decision::Override { reason },
             },
         };
-        let before = self
-            .version_at(&caller.context, api::Freshness::default())
-            .await?;
-        let before = before.state.revision();
+        let before = self.latest(&caller.context).await?.state.revision();
         let (revision, missing, change) =
             match self.change(caller, request.mutation, command).await? {
                 Reply::Done { revision } => (revision, 0, None),
@@ -274,15 +265,8 @@ impl ApiState {
         if !request.dry_run && self.asks_for_members() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
-            let (outcome, _) = self
-                .propose(
-                    caller,
-                    coord::RequestKey::Unkeyed,
-                    api::CONTRACT,
-                    self.ask_for_members(&change),
-                )
-                .await?;
-            outcome.map_err(|rejection| super::refusal::of_rejection(&rejection))?;
+            let asking = self.ask_for_members(&change);
+            self.propose_unkeyed(caller, asking).await?;
         }
         let made = self.make_members(change, request.dry_run).await;
         if let (Err(error), false) = (&made, request.dry_run)

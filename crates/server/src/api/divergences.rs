@@ -1,10 +1,11 @@
 //! Lists divergences, and counts those that need an operator.
 
 use quorate_coord::State;
-use quorate_types::{Action, Divergence, TailState};
+use quorate_types::{Divergence, TailState};
 use quorate_wire::api::{ApiError, DivergenceList, ListDivergences};
 
 use super::{ApiState, Caller};
+use crate::access::may_view;
 
 /// How many divergences are open, and how many of those are not saved.
 pub(crate) fn count(state: &State) -> (u32, u32) {
@@ -23,28 +24,14 @@ impl ApiState {
         caller: &Caller,
         request: ListDivergences,
     ) -> Result<DivergenceList, ApiError> {
-        let version = (self.read(caller, request.freshness, Action::View, None)).await?;
+        let version = self.view(caller, request.freshness, None).await?;
         let _permit = self.admit_list(caller).await?;
-        let is_listed = |it: &&Divergence| {
-            let shard = Some(it.tail.shard.name.as_str());
-            request
-                .node
-                .as_ref()
-                .is_none_or(|node| *node == it.tail.node)
-                && version
-                    .state
-                    .roles()
-                    .allow(&caller.principal, Action::View, shard)
-                    .is_ok()
+        let state = &version.state;
+        let is_listed = |Divergence { tail, .. }: &&Divergence| {
+            request.node.as_ref().is_none_or(|node| *node == tail.node)
+                && may_view(state, &caller.principal, tail.shard.name.as_str())
         };
-        Ok(DivergenceList::new(
-            version
-                .state
-                .divergences()
-                .iter()
-                .filter(is_listed)
-                .cloned()
-                .collect(),
-        ))
+        let listed = state.divergences().iter().filter(is_listed);
+        Ok(DivergenceList::new(listed.cloned().collect()))
     }
 }

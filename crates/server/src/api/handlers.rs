@@ -58,9 +58,7 @@ impl ApiState {
         request: api::GetGroup,
     ) -> Result<api::GroupDetail, ApiError> {
         let name = Some(request.group.as_str());
-        let version = self
-            .read(caller, request.freshness, Action::View, name)
-            .await?;
+        let version = self.view(caller, request.freshness, name).await?;
         let group = version
             .state
             .group(&request.group)
@@ -79,9 +77,7 @@ impl ApiState {
         request: api::ListGroups,
     ) -> Result<api::GroupPage, ApiError> {
         let prefix = Some(request.prefix.as_str());
-        let version = self
-            .read(caller, request.freshness, Action::View, prefix)
-            .await?;
+        let version = self.view(caller, request.freshness, prefix).await?;
         let _permit = self.admit_list(caller).await?;
         let limit =
             usize::try_from(request.limit.clamp(1, api::PAGE_MAX)).expect("a page is short");
@@ -113,9 +109,7 @@ impl ApiState {
         request: api::ExplainGroup,
     ) -> Result<api::Explanation, ApiError> {
         let name = Some(request.group.as_str());
-        let version = self
-            .read(caller, request.freshness, Action::View, name)
-            .await?;
+        let version = self.view(caller, request.freshness, name).await?;
         explain::explain(&version, &self.history, &request.group)
             .ok_or_else(|| no_group(&request.group))
     }
@@ -170,7 +164,7 @@ impl ApiState {
         caller: &Caller,
         freshness: Freshness,
     ) -> Result<api::NodeList, ApiError> {
-        let version = self.read(caller, freshness, Action::View, None).await?;
+        let version = self.view(caller, freshness, None).await?;
         let _permit = self.admit_list(caller).await?;
         self.check_answer(
             caller,

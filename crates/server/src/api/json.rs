@@ -187,11 +187,7 @@ async fn answer(
             "`limit` must be 1 to {LIMIT_MAX}; follow `next` for more"
         )));
     }
-    let confirmed = tokio::time::timeout(
-        CONFIRM_TIMEOUT,
-        api.version_at(context, Freshness::default()),
-    )
-    .await;
+    let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, api.latest(context)).await;
     let is_stale = !confirmed.is_ok_and(|it| it.is_ok());
     let rights = {
         let state = &api.publisher.version().state;

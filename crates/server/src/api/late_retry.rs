@@ -3,7 +3,7 @@
 
 use quorate_coord::{DEDUP_KEPT_MS_MIN, Outcome};
 use quorate_types::RequestId;
-use quorate_wire::api::{ApiError, ApiErrorKind, Freshness};
+use quorate_wire::api::{ApiError, ApiErrorKind};
 
 use super::ApiState;
 use crate::context::CallContext;
@@ -22,7 +22,7 @@ impl ApiState {
         if age_ms < DEDUP_KEPT_MS_MIN {
             return Ok(None);
         }
-        let state = &self.version_at(context, Freshness::default()).await?.state;
+        let state = &self.latest(context).await?.state;
         match state.sessions().request_outcome(id) {
             None if state
                 .sessions()

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{ApiState, Caller, REACH_TIMEOUT, convert, overdue, refusal};
+use super::{ApiState, Caller, convert, overdue, refusal};
 use crate::access::StandingRight;
 use crate::contact::lagging;
 use crate::context::CallContext;
@@ -195,8 +195,7 @@ async fn open(
             // Start the stream from a version with the session. The session is open in any case, so
             // if this server lags, the outcome is unknown: the node opens again elsewhere with the
             // same id.
-            let reached = api.publisher.reached(index, Revision::ZERO);
-            match tokio::time::timeout(REACH_TIMEOUT, reached).await {
+            match api.reach(index, Revision::ZERO).await {
                 Ok(_) => Ok(Some((session, contract))),
                 Err(_) => Err(ApiError::unknown_outcome(
                     "this server did not catch up with the opened session in time",
@@ -234,26 +233,15 @@ async fn resume(
         .is_none_or(|found| found.key != session)
     {
         let index = api.read_index(&caller.context).await?;
-        let reached = api.publisher.reached(index, Revision::ZERO);
         let late = |_| {
             ApiError::new(ApiErrorKind::Behind, "this server did not catch up in time")
                 .retry_after_ms(100)
         };
-        version = tokio::time::timeout(REACH_TIMEOUT, reached)
-            .await
-            .map_err(late)?;
+        version = api.reach(index, Revision::ZERO).await.map_err(late)?;
     }
     if version.state.nodes().is_ownerless(session) {
         let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
-        let (outcome, _) = api
-            .propose(
-                caller,
-                RequestKey::Unkeyed,
-                quorate_wire::api::CONTRACT,
-                adopt,
-            )
-            .await?;
-        outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
+        api.propose_unkeyed(caller, adopt).await?;
     }
     match version.state.session(session.id) {
         Some(found) if found.key == session => {

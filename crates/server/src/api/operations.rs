@@ -6,7 +6,7 @@ use quorate_coord::{
     Command, Operation, OperationCommand, Rejection, Reply, Rule, State, StepPhase,
 };
 use quorate_text::Text;
-use quorate_types::{Action, NodeName, OperationNumber};
+use quorate_types::{NodeName, OperationNumber};
 use quorate_wire::api::{
     AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, CancelOperation, Done,
     EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations, ListSetAgents, Mutation,
@@ -222,9 +222,7 @@ impl ApiState {
         caller: &Caller,
         request: ListOperations,
     ) -> Result<OperationList, ApiError> {
-        let version = self
-            .read(caller, request.freshness, Action::View, Some(""))
-            .await?;
+        let version = self.view(caller, request.freshness, Some("")).await?;
         let _permit = self.admit_list(caller).await?;
         self.check_list(caller, &version.state, request.number)?;
         list(&version, request.number)
@@ -235,9 +233,7 @@ impl ApiState {
         caller: &Caller,
         request: ListOperations,
     ) -> Result<OperationDetails, ApiError> {
-        let version = self
-            .read(caller, request.freshness, Action::View, Some(""))
-            .await?;
+        let version = self.view(caller, request.freshness, Some("")).await?;
         let state = &version.state;
         let _permit = self.admit_list(caller).await?;
         self.check_list(caller, state, request.number)?;
@@ -285,7 +281,7 @@ impl ApiState {
     ) -> Result<SetAgents, ApiError> {
         let (prefix, suffix) = (format!("{}/", request.set), format!(".{}", request.set));
         let version = self
-            .read(caller, Freshness::default(), Action::View, Some(&prefix))
+            .view(caller, Freshness::default(), Some(&prefix))
             .await?;
         let state = &version.state;
         let is_of_set = |node: &NodeName| {
@@ -338,13 +334,7 @@ impl ApiState {
                 .present()
                 .any(|(_, it)| it.session == session.id)
         };
-        if !has_agent(&version)
-            && !has_agent(
-                &*self
-                    .version_at(&caller.context, Freshness::default())
-                    .await?,
-            )
-        {
+        if !has_agent(&version) && !has_agent(&*self.latest(&caller.context).await?) {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
@@ -425,7 +415,7 @@ impl ApiState {
         // An agent relies on "no news" too, so a server that lags or is cut off must not say it.
         let is_current = async {
             self.await_leader(caller).await?;
-            self.version_at(&caller.context, Freshness::default()).await
+            self.latest(&caller.context).await
         };
         let news = self.after(caller, session, request.known, |state| {
             state.operations().ordered_at()

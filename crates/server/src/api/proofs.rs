@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_coord as coord;
 use quorate_replica::{Refusal, Request, Response};
 use quorate_types::{Action, GroupName, SessionKey};
-use quorate_wire::api::{self, ApiError, ApiErrorKind, Freshness, Phase, ProveTenure, SignedProof};
+use quorate_wire::api::{self, ApiError, ApiErrorKind, ProveTenure, SignedProof};
 use quorate_wire::{ProofKeys, TenureProof, issuer};
 
 use super::{ApiState, Caller, no_group, refusal};
@@ -19,8 +19,7 @@ fn proven(
 ) -> Result<(SessionKey, TenureProof), ApiError> {
     let ProveTenure { group: name, token } = request;
     let group = state.group(name).ok_or_else(|| no_group(name))?;
-    let leads = matches!(group.phase, Phase::Active | Phase::Draining);
-    let tenure = group.tenure.as_ref().filter(|_| leads);
+    let tenure = group.tenure.as_ref().filter(|_| group.phase.is_believed());
     let holder = tenure.and_then(|tenure| {
         let session = state.session(tenure.holder?)?;
         Some((tenure, session.key, tenure.node.as_ref()?))
@@ -62,9 +61,7 @@ impl ApiState {
         caller: &Caller,
         request: ProveTenure,
     ) -> Result<SignedProof, ApiError> {
-        let version = self
-            .version_at(&caller.context, Freshness::default())
-            .await?;
+        let version = self.latest(&caller.context).await?;
         let state = &version.state;
         self.check_key(state)?;
         // Even the reason for a refusal would tell who leads another team's group.

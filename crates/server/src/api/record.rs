@@ -8,7 +8,7 @@ use quorate_coord::{AuditCommand, Command, Rule, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
 use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
-use quorate_types::{Action, Principal};
+use quorate_types::Principal;
 use quorate_wire::api::{
     ApiError, ApiErrorKind, ListKeys, ProveRecord, ProvenRecord, ReadRecord, RecordPage,
     RecordProof,
@@ -117,9 +117,7 @@ impl ApiState {
         mut request: ReadRecord,
     ) -> Result<RecordPage, ApiError> {
         // The audit log names all groups.
-        let version = self
-            .read(caller, request.freshness, Action::View, Some(""))
-            .await?;
+        let version = self.view(caller, request.freshness, Some("")).await?;
         let state = &version.state;
         let reader = self.record_reader(state).await?;
         let (names, expired) = (
@@ -162,9 +160,7 @@ impl ApiState {
         caller: &Caller,
         request: ProveRecord,
     ) -> Result<RecordProof, ApiError> {
-        let version = self
-            .read(caller, request.freshness, Action::View, Some(""))
-            .await?;
+        let version = self.view(caller, request.freshness, Some("")).await?;
         let reader = self.record_reader(&version.state).await?;
         let size = reader.tree.size();
         let (asked, is_there) = match request.what {
@@ -200,7 +196,7 @@ impl ApiState {
         caller: &Caller,
         request: ListKeys,
     ) -> Result<KeyHistory, ApiError> {
-        self.read(caller, request.0, Action::View, None).await?;
+        self.view(caller, request.0, None).await?;
         self.endorse_keys(&caller.context).await;
         // An export made before the others have signed a new key could never be verified.
         let vouched = async {

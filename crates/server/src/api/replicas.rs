@@ -19,7 +19,7 @@ impl ApiState {
         let command = Command::Shards(command);
         if self.publisher.version().state.feature_level() < command.feature_level() {
             // A server that has just started may not know yet that the level has risen.
-            self.version_at(&caller.context, Default::default()).await?;
+            self.latest(&caller.context).await?;
         }
         let proposed = self.propose(caller, RequestKey::Unkeyed, CONTRACT, command);
         convert::request_done(proposed.await?.0)
@@ -56,9 +56,7 @@ impl ApiState {
         caller: &Caller,
         request: ListBlocked,
     ) -> Result<BlockedList, ApiError> {
-        let version = self
-            .read(caller, request.freshness, Action::View, None)
-            .await?;
+        let version = self.view(caller, request.freshness, None).await?;
         let on = version.state.policy().scope_of(&request.name);
         crate::access::allow(&version.state, &caller.principal, Action::View, Some(&on))?;
         let blocked = version.state.group_reader().blocked_groups(&request.name);

@@ -38,8 +38,7 @@ pub(super) async fn start(
     let version = api.version_at(&caller.context, freshness).await?;
     if check_set(&version.state, &request.set).is_err() {
         // This server may not know the set yet.
-        api.version_at(&caller.context, Freshness::default())
-            .await?;
+        api.latest(&caller.context).await?;
     }
     let prefix = Some(format!("{}/", request.set));
     let right = StandingRight::new(caller.principal, Action::View, prefix);
@@ -99,7 +98,7 @@ async fn watch(
             _ = assignments.changed() => {}
             _ = idle.tick() => {
                 // A server that is cut off must not keep its watchers on old routes.
-                api.version_at(&CallContext::NONE, Freshness::default()).await?;
+                api.latest(&CallContext::NONE).await?;
                 is_idle = true;
             }
             batch = api.publisher.next(&mut place) => match batch {

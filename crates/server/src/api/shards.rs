@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_coord::{Command, Shard, State};
-use quorate_types::{Action, GroupName, LogIndex, NodeName, ReplicaStatus, Revision};
+use quorate_types::{GroupName, LogIndex, NodeName, ReplicaStatus, Revision};
 use quorate_wire::api::{
-    ApiError, CreateShards, Done, FinishMerge, Freshness, HostShards, ListShards, Mutation,
-    PAGE_MAX, PageShards, ReplicaView, SetHealth, ShardHostView, ShardList, ShardNews, ShardPage,
+    ApiError, CreateShards, Done, FinishMerge, HostShards, ListShards, Mutation, PAGE_MAX,
+    PageShards, ReplicaView, SetHealth, ShardHostView, ShardList, ShardNews, ShardPage,
     ShardSetView, ShardView, SteerShards, TakeShards,
 };
 
@@ -159,9 +159,7 @@ impl ApiState {
             .as_ref()
             .map(GroupName::as_str)
             .or(set.as_deref());
-        let version = self
-            .read(caller, request.freshness, Action::View, on)
-            .await?;
+        let version = self.view(caller, request.freshness, on).await?;
         let state = &version.state;
         if let Some(name) = &request.shard {
             let shard = state.shard_reader().shard(name);
@@ -212,9 +210,7 @@ impl ApiState {
         request: PageShards,
     ) -> Result<ShardPage, ApiError> {
         let on = request.set.as_ref().map(|it| format!("{it}/"));
-        let version = self
-            .read(caller, request.freshness, Action::View, on.as_deref())
-            .await?;
+        let version = self.view(caller, request.freshness, on.as_deref()).await?;
         let state = &version.state;
         let _permit = self.admit_list(caller).await?;
         let mut page = ShardPage::new(state.revision(), Vec::new(), None, Vec::new());
@@ -292,9 +288,7 @@ impl ApiState {
         if !is_live || known == Revision::ZERO || version.state.shards().changed_at() > known {
             // Nodes delete data by this answer, and give up on an error. A lagging server may not
             // know the session yet, or a shard that another server has already assigned.
-            version = self
-                .version_at(&caller.context, Freshness::default())
-                .await?;
+            version = self.latest(&caller.context).await?;
         }
         let state = &version.state;
         crate::access::allow_waiter(state, &caller.principal, session)?;

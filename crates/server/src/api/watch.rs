@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_types::{Action, LogIndex, Revision};
-use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, WatchGroups, WatchItem};
+use quorate_wire::api::{ApiError, ApiStream, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
 use super::deltas::Delta;
 use super::pulled::pulled;
-use super::{ApiState, Caller, REACH_TIMEOUT, convert};
+use super::{ApiState, Caller, convert};
 use crate::access::StandingRight;
 use crate::admission::turn::SnapshotTurn;
 use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
@@ -39,15 +39,7 @@ pub(super) async fn start(
     api.contact.caught_up().await?;
     api.contact.check(NO_LEADER_TIME)?;
     api.contact.check_lag(WATCH_LAG_MAX)?;
-    let reached = api.publisher.reached(LogIndex::ZERO, request.min_revision);
-    if tokio::time::timeout(REACH_TIMEOUT, reached).await.is_err() {
-        let at = api.publisher.version().state.revision();
-        let message = format!(
-            "this server is at revision {at}, but {} was requested",
-            request.min_revision
-        );
-        return Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100));
-    }
+    api.reach(LogIndex::ZERO, request.min_revision).await?;
     let prefix = Some(request.prefix.clone());
     let turn = SnapshotTurn::new(
         Arc::clone(&api.calls.admission),
