@@ -20,22 +20,12 @@ impl ApiState {
         caller: &Caller,
         request: api::UpdateGroup,
     ) -> Result<Done, ApiError> {
-        let api::UpdateGroup {
-            mutation,
-            group,
-            spec,
-            expected,
-        } = request;
-        self.done(
-            caller,
-            mutation,
-            Command::UpdateGroup {
-                group,
-                spec,
-                expected,
-            },
-        )
-        .await
+        let command = Command::UpdateGroup {
+            group: request.group,
+            spec: request.spec,
+            expected: request.expected,
+        };
+        self.done(caller, request.mutation, command).await
     }
 
     pub(super) async fn delete_group(
@@ -43,13 +33,9 @@ impl ApiState {
         caller: &Caller,
         request: api::DeleteGroup,
     ) -> Result<Done, ApiError> {
-        let api::DeleteGroup {
-            mutation,
-            group,
-            expected,
-        } = request;
-        self.done(caller, mutation, Command::DeleteGroup { group, expected })
-            .await
+        let (group, expected) = (request.group, request.expected);
+        let command = Command::DeleteGroup { group, expected };
+        self.done(caller, request.mutation, command).await
     }
 
     pub(super) async fn get_group(
@@ -119,14 +105,9 @@ impl ApiState {
         caller: &Caller,
         request: api::TransferGroup,
     ) -> Result<Done, ApiError> {
-        let api::TransferGroup {
-            mutation,
-            group,
-            to,
-            mode,
-        } = request;
-        self.done(caller, mutation, Command::Transfer { group, to, mode })
-            .await
+        let (group, to, mode) = (request.group, request.to, request.mode);
+        let command = Command::Transfer { group, to, mode };
+        self.done(caller, request.mutation, command).await
     }
 
     pub(super) async fn abort_transfer(
@@ -144,15 +125,9 @@ impl ApiState {
         caller: &Caller,
         request: api::Rebalance,
     ) -> Result<Moving, ApiError> {
-        let api::Rebalance {
-            mutation,
-            prefix,
-            moves_max,
-        } = request;
-        match self
-            .change(caller, mutation, Command::Rebalance { prefix, moves_max })
-            .await?
-        {
+        let (prefix, moves_max) = (request.prefix, request.moves_max);
+        let command = Command::Rebalance { prefix, moves_max };
+        match self.change(caller, request.mutation, command).await? {
             Reply::Moving { revision, moves } => Ok(Moving { revision, moves }),
             Reply::Done { revision } => Ok(Moving { revision, moves: 0 }),
             reply => Err(unexpected(&reply)),
@@ -166,19 +141,12 @@ impl ApiState {
     ) -> Result<api::NodeList, ApiError> {
         let version = self.view(caller, freshness, None).await?;
         let _permit = self.admit_list(caller).await?;
-        self.check_answer(
-            caller,
-            version.state.sessions().nodes().map(|node| &node.spec),
-        )?;
-        let nodes = version
-            .state
-            .sessions()
-            .nodes()
-            .map(|node| convert::node_view(&version.state, node))
-            .collect();
+        let state = &version.state;
+        self.check_answer(caller, state.sessions().nodes().map(|node| &node.spec))?;
+        let nodes = state.sessions().nodes();
         Ok(api::NodeList {
-            revision: version.state.revision(),
-            nodes,
+            revision: state.revision(),
+            nodes: nodes.map(|node| convert::node_view(state, node)).collect(),
         })
     }
 
@@ -187,13 +155,9 @@ impl ApiState {
         caller: &Caller,
         request: api::AdmitNode,
     ) -> Result<Done, ApiError> {
-        let api::AdmitNode {
-            mutation,
-            node,
-            admission,
-        } = request;
-        self.done(caller, mutation, Command::AdmitNode { node, admission })
-            .await
+        let (node, admission) = (request.node, request.admission);
+        let command = Command::AdmitNode { node, admission };
+        self.done(caller, request.mutation, command).await
     }
 
     pub(super) async fn revoke_session(

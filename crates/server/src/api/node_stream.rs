@@ -76,50 +76,11 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
         Ok(Some(Err(error))) => return refuse(down, error).await,
         Ok(None) => return End,
         Err(_) => {
-            return refuse(
-                down,
-                ApiError::invalid("the stream did not begin with `Open` or `Resume` in time"),
-            )
-            .await;
+            let why = "the stream did not begin with `Open` or `Resume` in time";
+            return refuse(down, ApiError::invalid(why)).await;
         }
     };
-    let opened = match first {
-        NodeUp::Open {
-            request_id,
-            ttl_ms,
-            node,
-            contract_min,
-            contract_max,
-        } => match common_contract(contract_min, contract_max) {
-            Ok(contract) => {
-                let node = node.map(|spec| convert::node_in(spec, contract_min, contract_max));
-                open(
-                    api,
-                    &caller,
-                    request_id,
-                    contract,
-                    Command::OpenSession { ttl_ms, node },
-                )
-                .await
-            }
-            Err(error) => Err(error),
-        },
-        NodeUp::Resume {
-            session,
-            processed: _,
-            contract_min,
-            contract_max,
-        } => match common_contract(contract_min, contract_max) {
-            Ok(contract) => resume(api, &caller, session)
-                .await
-                .map(|found| found.map(|key| (key, contract))),
-            Err(error) => Err(error),
-        },
-        _ => Err(ApiError::invalid(
-            "the first message of a stream is `Open` or `Resume`",
-        )),
-    };
-    match opened {
+    match open_or_resume(api, &caller, first).await {
         Ok(Some((session, contract))) => {
             let mut stream = NodeStream::new(api, &caller, down, session, contract);
             let Err(End) = stream.serve(up).await;
@@ -145,15 +106,44 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
     }
 }
 
+async fn open_or_resume(
+    api: &ApiState,
+    caller: &Caller,
+    first: NodeUp,
+) -> Result<Opened, ApiError> {
+    match first {
+        NodeUp::Open {
+            request_id,
+            ttl_ms,
+            node,
+            contract_min,
+            contract_max,
+        } => {
+            let contract = common_contract(contract_min, contract_max)?;
+            let node = node.map(|spec| convert::node_in(spec, contract_min, contract_max));
+            let command = Command::OpenSession { ttl_ms, node };
+            open(api, caller, request_id, contract, command).await
+        }
+        NodeUp::Resume {
+            session,
+            processed: _,
+            contract_min,
+            contract_max,
+        } => {
+            let contract = common_contract(contract_min, contract_max)?;
+            let found = resume(api, caller, session).await?;
+            Ok(found.map(|key| (key, contract)))
+        }
+        _ => Err(ApiError::invalid(
+            "the first message of a stream is `Open` or `Resume`",
+        )),
+    }
+}
+
 async fn refuse(down: &Down, error: ApiError) -> End {
-    let _ = send(
-        down,
-        NodeDown::Refused {
-            request_seq: None,
-            error,
-        },
-    )
-    .await; // the stream ends either way
+    let request_seq = None;
+    // The stream ends either way.
+    let _ = send(down, NodeDown::Refused { request_seq, error }).await;
     End
 }
 
@@ -582,21 +572,15 @@ impl<'a> NodeStream<'a> {
             NodeUp::Contend {
                 request_seq,
                 entries: groups,
-            } => {
-                self.request(request_seq, Command::Contend { session, groups });
-            }
+            } => self.request(request_seq, Command::Contend { session, groups }),
             NodeUp::Withdraw {
                 request_seq,
                 groups,
-            } => {
-                self.request(request_seq, Command::Withdraw { session, groups });
-            }
+            } => self.request(request_seq, Command::Withdraw { session, groups }),
             NodeUp::Report {
                 request_seq,
                 reports,
-            } => {
-                self.request(request_seq, Command::Report { session, reports });
-            }
+            } => self.request(request_seq, Command::Report { session, reports }),
             NodeUp::ReportFaulty {
                 request_seq,
                 tenure,
@@ -612,9 +596,7 @@ impl<'a> NodeStream<'a> {
             NodeUp::WithdrawReport {
                 request_seq,
                 tenure,
-            } => {
-                self.request(request_seq, Command::WithdrawReport { session, tenure });
-            }
+            } => self.request(request_seq, Command::WithdrawReport { session, tenure }),
             NodeUp::Close { request_seq } => {
                 self.request(request_seq, Command::CloseSession { session });
             }

@@ -328,26 +328,20 @@ impl ApiState {
     ) -> Result<AgentOrders, ApiError> {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
-        let has_agent = |it: &Version| {
-            it.state
-                .agents()
-                .present()
-                .any(|(_, it)| it.session == session.id)
+        let agent_in = |version: &Version| {
+            let mut agents = version.state.agents().present();
+            let found = agents.find(|(_, agent)| agent.session == session.id);
+            found.map(|(node, _)| node.clone())
         };
-        if !has_agent(&version) && !has_agent(&*self.latest(&caller.context).await?) {
+        let agent = agent_in(&version);
+        if agent.is_none() && agent_in(&*self.latest(&caller.context).await?).is_none() {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
         let orders = version.state.operations().orders_with_records(session.id);
         let orders =
             orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
-        let agent = version
-            .state
-            .agents()
-            .present()
-            .find(|(_, it)| it.session == session.id);
-        let service_start =
-            agent.and_then(|(node, _)| version.state.sessions().service_start(node));
+        let service_start = agent.and_then(|node| version.state.sessions().service_start(&node));
         Ok(AgentOrders::new(
             orders.collect(),
             version.state.operations().ordered_at(),
