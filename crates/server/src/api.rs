@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use quorate_consensus::TimingBounds;
 use quorate_coord::{AccessChange, CONTRACT_VERSIONS, Command, Outcome, Reply, RequestKey, State};
 use quorate_keys::MemberKey;
 use quorate_replica::admission::Class;
@@ -55,7 +56,7 @@ pub(crate) use operations::step_status;
 use self::convert::unexpected;
 use crate::access;
 use crate::admission::Permit;
-use crate::config::{ServerConfig, TimingConfig};
+use crate::config::ServerConfig;
 use crate::contact::Contact;
 use crate::context::CallContext;
 use crate::membership::Known;
@@ -81,13 +82,6 @@ const FOUNDING_TIME: Duration = Duration::from_secs(2);
 /// How long a question for news waits: less than the SDK waits before it asks another server, too.
 const NEWS_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// Which ports use TLS.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TlsPorts {
-    pub(crate) client: bool,
-    pub(crate) peer: bool,
-}
-
 /// State shared by all calls.
 pub(crate) struct ApiState {
     pub(crate) cluster: ClusterId,
@@ -95,7 +89,6 @@ pub(crate) struct ApiState {
     pub(crate) name: String,
     pub(crate) epoch: ClusterEpoch,
     pub(crate) membership: tokio::sync::watch::Receiver<Arc<Known>>,
-    pub(crate) tls: TlsPorts,
     pub(crate) certificates: Ports,
     /// For the names in the peers' certificates.
     pub(crate) introduction: Arc<Introduction>,
@@ -109,7 +102,7 @@ pub(crate) struct ApiState {
     pub(crate) overdue: overdue::OverdueDirectives,
     pub(crate) ttl_ms_min_safe: u64,
     /// Bounds of the backbone's timing.
-    pub(crate) timing: TimingConfig,
+    pub(crate) timing: TimingBounds,
     pub(crate) calls: Calls,
     pub(crate) contact: Contact,
     pub(crate) publisher: Arc<Publisher>,

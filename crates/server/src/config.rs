@@ -39,54 +39,6 @@ pub struct TlsFiles {
     pub ca: Option<PathBuf>,
 }
 
-/// Bounds of the backbone's timing, which adapts to what the leader measures
-/// (docs/internals/timing.md).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimingConfig {
-    /// The shortest heartbeat interval.
-    pub heartbeat_min: Duration,
-    /// The longest.
-    pub heartbeat_max: Duration,
-    /// The shortest detection timeout: how long followers wait for a silent leader.
-    pub detection_min: Duration,
-    /// The longest.
-    pub detection_max: Duration,
-}
-
-impl TimingConfig {
-    /// The timing until a leader has measured its voters: slow enough for servers on two
-    /// continents.
-    #[must_use]
-    pub fn initial(&self) -> Timing {
-        let detection_timeout = Duration::from_secs(1)
-            .max(self.detection_min)
-            .min(self.detection_max);
-        Timing {
-            heartbeat_interval: (detection_timeout / 10)
-                .max(self.heartbeat_min)
-                .min(self.heartbeat_max),
-            detection_timeout,
-        }
-    }
-
-    /// The bounds in the type of the protocol.
-    #[must_use]
-    pub fn bounds(&self) -> TimingBounds {
-        let Self {
-            heartbeat_min,
-            heartbeat_max,
-            detection_min,
-            detection_max,
-        } = *self;
-        TimingBounds {
-            heartbeat_min,
-            heartbeat_max,
-            detection_min,
-            detection_max,
-        }
-    }
-}
-
 /// When snapshots are saved and the log is trimmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotConfig {
@@ -132,8 +84,9 @@ pub struct ServerConfig {
     pub peer_tls: Option<TlsFiles>,
     /// Allows plaintext on addresses that other machines can reach.
     pub insecure: bool,
-    /// The backbone's timing.
-    pub timing: TimingConfig,
+    /// Bounds of the backbone's timing, which adapts to what the leader measures
+    /// (docs/internals/timing.md).
+    pub timing: TimingBounds,
     /// When snapshots are saved.
     pub snapshot: SnapshotConfig,
     /// Bound on the ratio of two clocks' rates; the same on all servers and clients.
@@ -349,7 +302,7 @@ impl ServerConfig {
     }
 
     fn check_timing(&self) -> Result<(), ConfigError> {
-        let TimingConfig {
+        let TimingBounds {
             heartbeat_min,
             heartbeat_max,
             detection_min,
@@ -428,6 +381,20 @@ impl ServerConfig {
             }
         }
         Ok(())
+    }
+
+    /// The timing until a leader has measured its voters: slow enough for servers on two
+    /// continents.
+    pub(crate) fn initial_timing(&self) -> Timing {
+        let detection_timeout = Duration::from_secs(1)
+            .max(self.timing.detection_min)
+            .min(self.timing.detection_max);
+        Timing {
+            heartbeat_interval: (detection_timeout / 10)
+                .max(self.timing.heartbeat_min)
+                .min(self.timing.heartbeat_max),
+            detection_timeout,
+        }
     }
 
     /// This member's id.

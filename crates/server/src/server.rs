@@ -253,12 +253,6 @@ impl RunningServer {
         *self.role.borrow()
     }
 
-    /// A receiver that is notified of every change of role, term or leader.
-    #[must_use]
-    pub fn role_changes(&self) -> watch::Receiver<RoleView> {
-        self.role.clone()
-    }
-
     /// The last log index applied on this server.
     #[must_use]
     pub fn applied(&self) -> LogIndex {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_consensus::{Pace, PeerState, Role};
+use quorate_consensus::{Pace, PeerState, Role, TimingBounds};
 use quorate_coord::{PendingKind, State};
 use quorate_replica::Status;
 use quorate_types::{GroupName, NodeAdmission, Phase, Principal};
@@ -15,7 +15,6 @@ use super::approvals::recent_overrides;
 use super::members::{members_of, shape_of};
 use crate::access::may_view;
 use crate::admission::blocking::run_admitted;
-use crate::config::TimingConfig;
 use crate::upkeep;
 use crate::witness::too_far_behind;
 
@@ -26,6 +25,14 @@ const FEW_GROUPS: usize = 2_000;
 
 /// Allows one scan at a time. Scans bypass admission, so that `status` works during a read flood.
 static SCANNING: Semaphore = Semaphore::const_new(1);
+
+fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn us(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
 
 /// Changes of groups that have not taken effect.
 #[derive(Default)]
@@ -105,22 +112,19 @@ impl ApiState {
         let peers = status.progress.iter().map(|peer| api::PeerProgress {
             id: peer.id,
             matched: peer.matched,
-            silent_ms: Some(
-                u64::try_from(now.since(peer.heard_at).as_millis()).unwrap_or(u64::MAX),
-            ),
+            silent_ms: Some(ms(now.since(peer.heard_at))),
             snapshot: matches!(peer.state, PeerState::Snapshot { .. }),
             kept_by_witnesses: laggard
                 .filter(|laggard| laggard.id == peer.id)
                 .map(|laggard| laggard.entries),
         });
-        let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let read_at = Instant::now();
         let round_trips = self.peers.round_trips(read_at).into_iter();
         let round_trips = round_trips.map(|(to, of)| api::RoundTrip {
             to,
             typical_us: us(of.typical),
             worst_us: us(of.worst),
-            age_ms: u64::try_from(of.age.as_millis()).unwrap_or(u64::MAX),
+            age_ms: ms(of.age),
         });
         let syncs = self.watched.syncs.summary(read_at);
         let known = Arc::clone(&self.membership.borrow());
@@ -164,9 +168,7 @@ impl ApiState {
             pending_transfers_total: pending.transfers_total,
             drains: drains.collect(),
             pending_specs: pending.specs,
-            disk_stalled_ms: status
-                .disk_stalled
-                .map(|lasts| u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX)),
+            disk_stalled_ms: status.disk_stalled.map(ms),
             certificate_left_s: self
                 .certificates
                 .all()
@@ -174,13 +176,12 @@ impl ApiState {
                 .map(|left| left.as_secs())
                 .min(),
             overrides: recent_overrides(state, &caller.principal, crate::clock::wall()),
-            uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            uptime_ms: ms(self.started.elapsed()),
         })
     }
 }
 
-fn timing_of(pace: &Pace, bounds: &TimingConfig) -> api::BackboneTiming {
-    let us = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+fn timing_of(pace: &Pace, bounds: &TimingBounds) -> api::BackboneTiming {
     let voters = pace.voters.iter().map(|(id, voter)| api::VoterTiming {
         id: *id,
         detection_timeout_us: us(voter.detection_timeout),

@@ -4,13 +4,14 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_consensus::TimingBounds;
 use quorate_coord::FEATURE_LEVEL_MAX;
 use quorate_types::{DriftBound, FeatureLevel, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CLIENT_PORT, ConfigError, KeySpaceConfig, PEER_PORT, ServerConfig, SnapshotConfig,
-    TimingConfig, TlsFiles, key_space, parse_initial_cluster,
+    CLIENT_PORT, ConfigError, KeySpaceConfig, PEER_PORT, ServerConfig, SnapshotConfig, TlsFiles,
+    key_space, parse_initial_cluster,
 };
 
 /// The content of a configuration file, or the same settings from flags and the environment.
@@ -143,6 +144,17 @@ impl TlsFile {
     }
 }
 
+impl TimingFile {
+    fn overlaid_by(&self, over: &Self) -> Self {
+        Self {
+            heartbeat_min_ms: over.heartbeat_min_ms.or(self.heartbeat_min_ms),
+            heartbeat_max_ms: over.heartbeat_max_ms.or(self.heartbeat_max_ms),
+            detection_min_ms: over.detection_min_ms.or(self.detection_min_ms),
+            detection_max_ms: over.detection_max_ms.or(self.detection_max_ms),
+        }
+    }
+}
+
 impl ConfigFile {
     /// This configuration, with every field that `over` sets taken from `over`.
     #[must_use]
@@ -161,24 +173,7 @@ impl ConfigFile {
             client_tls: self.client_tls.overlaid_by(over.client_tls),
             peer_tls: self.peer_tls.overlaid_by(over.peer_tls),
             insecure: over.insecure.or(self.insecure),
-            timing: TimingFile {
-                heartbeat_min_ms: over
-                    .timing
-                    .heartbeat_min_ms
-                    .or(self.timing.heartbeat_min_ms),
-                heartbeat_max_ms: over
-                    .timing
-                    .heartbeat_max_ms
-                    .or(self.timing.heartbeat_max_ms),
-                detection_min_ms: over
-                    .timing
-                    .detection_min_ms
-                    .or(self.timing.detection_min_ms),
-                detection_max_ms: over
-                    .timing
-                    .detection_max_ms
-                    .or(self.timing.detection_max_ms),
-            },
+            timing: self.timing.overlaid_by(&over.timing),
             snapshot: SnapshotFile {
                 entries: over.snapshot.entries.or(self.snapshot.entries),
                 retain: over.snapshot.retain.or(self.snapshot.retain),
@@ -248,7 +243,7 @@ impl ConfigFile {
             peer_tls: self.peer_tls.resolve("peer_tls")?,
             insecure: self.insecure.unwrap_or(false),
             disk_stall: ms(self.disk_stall_ms, 500),
-            timing: TimingConfig {
+            timing: TimingBounds {
                 heartbeat_min: ms(self.timing.heartbeat_min_ms, 20),
                 heartbeat_max: ms(self.timing.heartbeat_max_ms, 500),
                 detection_min: ms(self.timing.detection_min_ms, 200),

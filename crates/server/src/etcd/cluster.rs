@@ -14,16 +14,12 @@ use tonic::{Request, Response, Status};
 
 use super::{Caller, Etcd, errors};
 use crate::membership::Known;
+use crate::tls::Ports;
 
 impl Etcd {
     /// Without a revision, as in etcd: members are not part of the key space.
     fn cluster_header(&self) -> pb::ResponseHeader {
-        pb::ResponseHeader {
-            cluster_id: self.api.cluster.0,
-            member_id: self.api.own.0,
-            revision: 0,
-            raft_term: self.api.role.borrow().term.0,
-        }
+        self.header(0)
     }
 
     fn known(&self) -> Arc<Known> {
@@ -61,16 +57,17 @@ impl Etcd {
     }
 
     fn members(&self, configuration: &Configuration) -> Vec<pb::Member> {
+        let Ports { client, peer, .. } = &self.api.certificates;
         let members = configuration.members.iter();
         members
             .map(|(id, member)| pb::Member {
                 id: id.0,
                 name: member.name.clone(),
-                peer_ur_ls: Self::urls(self.api.tls.peer, &member.peer_address),
+                peer_ur_ls: Self::urls(peer.is_some(), &member.peer_address),
                 // Clients that sync their endpoints would add a server that refuses their calls.
                 client_ur_ls: match configuration.is_witness(*id) {
                     true => Vec::new(),
-                    false => Self::urls(self.api.tls.client, &member.client_address),
+                    false => Self::urls(client.is_some(), &member.client_address),
                 },
                 is_learner: !configuration.is_voter(*id),
             })

@@ -87,10 +87,6 @@ fn leads(api: &ApiState) -> bool {
     api.role.borrow().leader == Some(api.own)
 }
 
-fn is_led(phase: Phase) -> bool {
-    matches!(phase, Phase::Active | Phase::Draining)
-}
-
 impl Failover {
     fn count(&mut self, groups: u64, ms: u64) {
         self.led.add(Failovers {
@@ -113,10 +109,7 @@ impl Failover {
         } = self;
         lock(&api.history.events)
             .hour_of(ms_between(SystemTime::UNIX_EPOCH, now))
-            .failovers
-            .entry(cause)
-            .or_default()
-            .add(led);
+            .add_failovers(cause, led);
         api.metrics
             .failover_seconds
             .record(Duration::from_millis(led.leaderless_ms_max));
@@ -187,7 +180,7 @@ impl Tracker {
                     cause,
                     tenure,
                     ..
-                } => match (is_led(*from), is_led(*to)) {
+                } => match (from.is_believed(), to.is_believed()) {
                     (true, true) => {}
                     (true, false) => {
                         let before = self.open.len();
@@ -368,7 +361,7 @@ impl Tracker {
                 );
             }
         }
-        if is_led(to) {
+        if to.is_believed() {
             self.close_gap(at, name);
         }
     }

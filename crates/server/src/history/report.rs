@@ -92,6 +92,12 @@ pub struct Hour {
     pub pause_ms_max: u64,
 }
 
+impl Hour {
+    pub(super) fn add_failovers(&mut self, cause: Cause, failovers: Failovers) {
+        self.failovers.entry(cause).or_default().add(failovers);
+    }
+}
+
 /// Failovers of groups.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Failovers {
@@ -224,12 +230,7 @@ impl ApiState {
         )?;
         let mut events = lock(&self.history.events).clone();
         for (cause, open) in lock(&self.history.tracker).unfinished() {
-            events
-                .this_hour()
-                .failovers
-                .entry(cause)
-                .or_default()
-                .add(open);
+            events.this_hour().add_failovers(cause, open);
         }
         events
             .hours

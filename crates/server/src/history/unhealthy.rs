@@ -46,12 +46,7 @@ pub(super) async fn note_release(api: Arc<ApiState>, cause: Cause, mut release: 
             leaderless_ms: release.ttl_ms,
             leaderless_ms_max: release.ttl_ms,
         };
-        events
-            .hour_of(release.at_ms)
-            .failovers
-            .entry(cause)
-            .or_default()
-            .add(waited);
+        events.hour_of(release.at_ms).add_failovers(cause, waited);
     }
     events.push_expiry(release);
 }

@@ -19,7 +19,7 @@ use super::{CALL_TIMEOUT, Listeners, RunningServer, StartError};
 use crate::admission::cgroup::cgroup_limit;
 use crate::admission::memory::Memory;
 use crate::admission::{Admission, PROCESSORS};
-use crate::api::{ApiState, Calls, TlsPorts, ttl_ms_min_safe};
+use crate::api::{ApiState, Calls, ttl_ms_min_safe};
 use crate::config::ServerConfig;
 use crate::contact::{self, Contact};
 use crate::data::boot::Booted;
@@ -382,10 +382,6 @@ impl Shared {
             name: config.name.clone(),
             epoch: introduction.epoch,
             membership: introduction.members.clone(),
-            tls: TlsPorts {
-                client: config.client_tls.is_some(),
-                peer: config.peer_tls.is_some(),
-            },
             certificates,
             introduction: Arc::new(introduction),
             key,
@@ -517,8 +513,8 @@ fn replica_config(
     quorate_replica::Config {
         consensus: quorate_consensus::Config {
             id: config.own_id(),
-            timing: config.timing.initial(),
-            timing_bounds: config.timing.bounds(),
+            timing: config.initial_timing(),
+            timing_bounds: config.timing,
             append_bytes_max: APPEND_BYTES_MAX,
             appends_in_flight_max: APPENDS_IN_FLIGHT_MAX,
             uncommitted_bytes_max: UNCOMMITTED_BYTES_MAX,

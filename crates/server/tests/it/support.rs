@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use quorate_server::config::{InitialMember, KeySpaceConfig, SnapshotConfig, TimingConfig};
+use quorate_server::config::{InitialMember, KeySpaceConfig, SnapshotConfig};
 use quorate_server::{Listeners, RunningServer, Server, ServerConfig};
 use quorate_types::{
     ContractVersion, DirectiveSeq, DriftBound, GroupName, NodeName, ReplicaId, RequestId,
@@ -104,7 +104,7 @@ impl Cluster {
                 client_tls: None,
                 peer_tls: None,
                 insecure: false,
-                timing: TimingConfig {
+                timing: quorate_consensus::TimingBounds {
                     heartbeat_min: Duration::from_millis(20),
                     heartbeat_max: Duration::from_millis(500),
                     detection_min: Duration::from_millis(500),

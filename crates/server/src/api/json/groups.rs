@@ -1,17 +1,13 @@
 //! Groups and nodes.
 
 use quorate_coord::Group;
-use quorate_types::{Action, GroupName, Phase};
+use quorate_types::{Action, GroupName};
 use serde_json::{Value, json};
 
 use super::{Answer, Ask, parse};
 use crate::api::{convert, explain, no_group};
 
 const CONTENDERS_MAX: usize = 200;
-
-pub(super) fn is_led(phase: Phase) -> bool {
-    matches!(phase, Phase::Active | Phase::Draining)
-}
 
 /// Interrupts a search about every 0.1 ms. Otherwise the kernel lets even a thread of low priority
 /// finish its time slice, while keep-alives wait.
@@ -71,7 +67,7 @@ impl Ask {
             .iter()
             .flat_map(|it| state.groups().after(it, after.as_ref()));
         let found = with_pauses(all).filter(|it| {
-            !(query.troubled && is_led(it.phase))
+            !(query.troubled && it.phase.is_believed())
                 && (query.node.is_empty() || is_of_node(it))
                 && it.key.name.as_str().contains(&query.q)
         });

@@ -9,7 +9,6 @@ use quorate_types::{GroupName, Phase, ReplicaId};
 use quorate_wire::api::{ServerMember, Warning};
 use serde_json::{Value, json};
 
-use super::groups::is_led;
 use super::{Answer, Ask};
 use crate::api::links::SILENCE_MAX;
 use crate::api::{members, overload, shards, warnings};
@@ -72,7 +71,7 @@ impl Ask {
     fn group_counts(&self) -> (usize, usize) {
         let state = &self.version.state;
         if self.allow("").is_ok() {
-            let unled = Phase::ALL.into_iter().filter(|it| !is_led(*it));
+            let unled = Phase::ALL.into_iter().filter(|phase| !phase.is_believed());
             return (
                 state.groups().count(),
                 unled.map(|it| state.groups().count_in(it)).sum(),
@@ -82,8 +81,8 @@ impl Ask {
         let groups = prefixes
             .iter()
             .flat_map(|it| state.groups().with_prefix(it));
-        groups.fold((0, 0), |(all, unled), it| {
-            (all + 1, unled + usize::from(!is_led(it.phase)))
+        groups.fold((0, 0), |(all, unled), group| {
+            (all + 1, unled + usize::from(!group.phase.is_believed()))
         })
     }
 
