@@ -208,24 +208,30 @@ impl Etcd {
         } else {
             self.read_index(&caller.context).await?
         };
-        let publisher = &self.api.publisher;
         let reached = async {
-            drop(publisher.reached(index, Revision::ZERO).await);
-            let mut changes = publisher.changes();
-            loop {
-                let version = publisher.version();
-                if version.state.kv().revision() >= caller.min_revision {
-                    return version;
-                }
-                changes
-                    .changed()
-                    .await
-                    .expect("the publisher holds the sender");
-            }
+            drop(self.api.publisher.reached(index, Revision::ZERO).await);
+            self.reached(caller.min_revision).await
         };
         tokio::time::timeout(REACH_TIMEOUT, reached)
             .await
             .map_err(|_| behind())
+    }
+
+    /// Waits for a version that has a key-value revision.
+    async fn reached(&self, revision: u64) -> Arc<Version> {
+        let mut changes = self.api.publisher.changes();
+        loop {
+            let version = self.api.publisher.version();
+            if version.state.kv().revision() >= revision {
+                return version;
+            }
+            // A waiting call must not keep an old version in memory.
+            drop(version);
+            changes
+                .changed()
+                .await
+                .expect("the publisher holds the sender");
+        }
     }
 
     /// The index of what was committed anywhere when the call arrived.

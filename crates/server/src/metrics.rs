@@ -18,6 +18,9 @@ use metrics_exporter_prometheus::{
 
 static METADATA: Metadata<'static> = Metadata::new("quorate", Level::INFO, None);
 const REFUSED: &str = "quorate_calls_refused_total";
+const PEER_REFUSED: &str = "quorate_peer_refused_total";
+const PEER_SENT: &str = "quorate_peer_sent_bytes_total";
+const PEER_DROPPED: &str = "quorate_peer_dropped_messages_total";
 const SECONDS: &[f64] = &[
     0.000_1, 0.000_3, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0,
 ];
@@ -258,16 +261,10 @@ fn describe_others(recorder: &PrometheusRecorder) {
             REFUSED,
             "Calls refused before they had any effect, by reason.",
         ),
+        (PEER_REFUSED, "Peer connections refused, by reason."),
+        (PEER_SENT, "Bytes sent to peers, by lane."),
         (
-            "quorate_peer_refused_total",
-            "Peer connections refused, by reason.",
-        ),
-        (
-            "quorate_peer_sent_bytes_total",
-            "Bytes sent to peers, by lane.",
-        ),
-        (
-            "quorate_peer_dropped_messages_total",
+            PEER_DROPPED,
             "Messages dropped because a lane's queue was full, by lane.",
         ),
     ] {
@@ -295,12 +292,7 @@ impl Metrics {
     }
 
     pub(crate) fn peer_refused(&self, reason: &'static str) -> Counter {
-        labelled(
-            &self.recorder,
-            "quorate_peer_refused_total",
-            "reason",
-            reason,
-        )
+        labelled(&self.recorder, PEER_REFUSED, "reason", reason)
     }
 
     /// Seconds until the certificate of a port expires.
@@ -314,21 +306,11 @@ impl Metrics {
     }
 
     pub(crate) fn peer_sent_bytes(&self, lane: &'static str) -> Counter {
-        labelled(
-            &self.recorder,
-            "quorate_peer_sent_bytes_total",
-            "lane",
-            lane,
-        )
+        labelled(&self.recorder, PEER_SENT, "lane", lane)
     }
 
     pub(crate) fn peer_dropped(&self, lane: &'static str) -> Counter {
-        labelled(
-            &self.recorder,
-            "quorate_peer_dropped_messages_total",
-            "lane",
-            lane,
-        )
+        labelled(&self.recorder, PEER_DROPPED, "lane", lane)
     }
 
     /// How many requests of a class wait for admission, and how long those waited that had to.

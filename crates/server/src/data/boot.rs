@@ -75,29 +75,26 @@ impl SharedDataDir {
         Self(Arc::new(Mutex::new(Some(data_dir))))
     }
 
-    pub(crate) fn remember_peer(&self, peer: ReplicaId, disk: u64) -> Result<(), StorageError> {
+    fn change(
+        &self,
+        change: impl FnOnce(&mut DataDir) -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
         let mut data_dir = self.0.lock().expect("no holder of this lock panics");
-        data_dir
-            .as_mut()
-            .map_or(Err(StorageError::Poisoned), |open| {
-                open.remember_peer(peer, disk)
-            })
+        change(data_dir.as_mut().ok_or(StorageError::Poisoned)?)
+    }
+
+    pub(crate) fn remember_peer(&self, peer: ReplicaId, disk: u64) -> Result<(), StorageError> {
+        self.change(|open| open.remember_peer(peer, disk))
     }
 
     /// Marks the directory as that of a removed member, so that it is never started again.
     pub(crate) fn mark_removed(&self, epoch: ConfigEpoch) -> Result<(), StorageError> {
-        let mut data_dir = self.0.lock().expect("no holder of this lock panics");
-        data_dir
-            .as_mut()
-            .map_or(Err(StorageError::Poisoned), |open| open.mark_removed(epoch))
+        self.change(|open| open.mark_removed(epoch))
     }
 
     /// Marks the directory as that of a member whose state differs from the others'.
     pub(crate) fn mark_differs(&self, index: LogIndex) -> Result<(), StorageError> {
-        let mut data_dir = self.0.lock().expect("no holder of this lock panics");
-        data_dir
-            .as_mut()
-            .map_or(Err(StorageError::Poisoned), |open| open.mark_differs(index))
+        self.change(|open| open.mark_differs(index))
     }
 
     /// Releases the directory, so that it can be locked again.
@@ -238,11 +235,7 @@ pub(crate) fn load_snapshot(
         what: what(),
         source,
     })?;
-    if meta.last
-        != (LogPosition {
-            term: stored.term,
-            index: stored.index,
-        })
+    if (meta.last.term, meta.last.index) != (stored.term, stored.index)
         || state.applied().0 != stored.index
     {
         let found = format!(

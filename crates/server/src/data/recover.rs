@@ -153,13 +153,7 @@ impl Rescued {
             state.delay_granting(dropped.ttl_ms_longest);
         }
         let client_addresses = client_addresses(&meta.configuration, &tail);
-        let saved = Saved::of(
-            SnapshotMeta {
-                last: meta.last,
-                configuration: meta.configuration,
-            },
-            state,
-        );
+        let saved = Saved::of(meta, state);
         Ok(Self {
             cluster: identity.cluster,
             epoch: identity.epoch,

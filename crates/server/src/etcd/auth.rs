@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_coord::kv::{
-    Access, AuthChange, AuthError, AuthStore, KeyRange, KvCaller, Permission, ROOT, Secret,
+    Access, AuthChange, AuthError, AuthStore, KvCaller, Permission, ROOT, Secret,
 };
 use quorate_coord::{Command, Reply};
 use quorate_replica::admission::Use;
@@ -52,10 +52,7 @@ fn permission(permission: &authpb::Permission) -> Result<Permission, AuthError> 
     };
     Ok(Permission {
         access,
-        range: KeyRange {
-            key: permission.key.to_vec().into(),
-            range_end: permission.range_end.to_vec().into(),
-        },
+        range: convert::key_range(&permission.key, &permission.range_end),
     })
 }
 
@@ -109,8 +106,7 @@ impl Etcd {
             Reply::AuthChanged { .. } => {}
             other => return Err(errors::unexpected(&other)),
         }
-        let version = self.api.publisher.version();
-        Ok(Some(self.header(version.state.kv().revision())))
+        Ok(Some(self.header(self.revision_now())))
     }
 
     /// Checks a right, and returns an up-to-date version with the answer's header.
@@ -437,10 +433,7 @@ impl Auth for Etcd {
         let message = request.get_ref();
         let change = AuthChange::RevokePermission {
             role: message.role.clone(),
-            range: KeyRange {
-                key: message.key.to_vec().into(),
-                range_end: message.range_end.to_vec().into(),
-            },
+            range: convert::key_range(&message.key, &message.range_end),
         };
         let header = self.change(&request, change).await?;
         Ok(Response::new(pb::AuthRoleRevokePermissionResponse {

@@ -327,52 +327,21 @@ impl Etcd {
             })],
             failure: Vec::new(),
         });
-        loop {
-            match self.recipe(caller, op.clone()).await {
-                // Putting it twice does no harm.
-                Err(status) if is_passing(&status) => tokio::time::sleep(LOOK_AGAIN).await,
-                Err(status) => return Err(status),
-                Ok((revision, KvOpReply::Txn(reply))) => {
-                    return Ok(reply.succeeded.then_some(revision));
-                }
-                Ok((_, reply)) => return Err(errors::unexpected(&reply)),
-            }
+        // Putting it twice does no harm.
+        match retry(|| self.recipe(caller, op.clone())).await? {
+            (revision, KvOpReply::Txn(reply)) => Ok(reply.succeeded.then_some(revision)),
+            (_, reply) => Err(errors::unexpected(&reply)),
         }
     }
 
     /// Repeats a command until it is applied or refused for good. Returns whether it was applied.
     async fn insist(&self, caller: &Caller, command: Command) -> bool {
-        loop {
-            match self.apply(caller, command.clone()).await {
-                Err(status) if is_passing(&status) => tokio::time::sleep(LOOK_AGAIN).await,
-                answered => return answered.is_ok(),
-            }
-        }
-    }
-
-    /// Waits for a version that has a key-value revision.
-    async fn reached(&self, revision: u64) {
-        let mut changes = self.api.publisher.changes();
-        loop {
-            changes.borrow_and_update();
-            if self.revision_now() >= revision {
-                return;
-            }
-            changes
-                .changed()
-                .await
-                .expect("the publisher holds the sender");
-        }
+        retry(|| self.apply(caller, command.clone())).await.is_ok()
     }
 
     /// A linearizable read, repeated until it succeeds: waiting goes on through changes of leader.
     async fn look(&self, caller: &Caller) -> Result<Arc<Version>, Status> {
-        loop {
-            match self.read(caller, false).await {
-                Err(status) if is_passing(&status) => tokio::time::sleep(LOOK_AGAIN).await,
-                answered => return answered,
-            }
-        }
+        retry(|| self.read(caller, false)).await
     }
 
     /// Returns when this server has known no leader for [`LEADERLESS_MAX`].
@@ -407,12 +376,18 @@ impl Etcd {
     }
 }
 
-/// Whether to try again after this error.
-fn is_passing(status: &Status) -> bool {
-    matches!(
-        status.code(),
-        Code::Unavailable | Code::ResourceExhausted | Code::DeadlineExceeded
-    )
+/// Repeats a call until it succeeds, or fails for good.
+async fn retry<T, F: Future<Output = Result<T, Status>>>(
+    call: impl Fn() -> F,
+) -> Result<T, Status> {
+    loop {
+        let answered = call().await;
+        match answered.as_ref().map_err(Status::code) {
+            Err(Code::Unavailable | Code::ResourceExhausted | Code::DeadlineExceeded) => {}
+            _ => return answered,
+        }
+        tokio::time::sleep(LOOK_AGAIN).await;
+    }
 }
 
 /// A place, and the transaction that creates its key, or puts it again if another call with the

@@ -1,11 +1,12 @@
 //! The Lock service: whoever leads the election of that name holds the lock.
 
-use quorate_coord::kv::{Blob, DeleteRange, KeyRange, KvOp};
+use quorate_coord::kv::{DeleteRange, KvOp};
 use quorate_wire::etcd::v3lockpb as lock;
 use quorate_wire::etcd::v3lockpb::lock_server::Lock;
 use tonic::{Request, Response, Status};
 
 use super::Etcd;
+use super::convert::key_range;
 use super::line::Stand;
 
 #[tonic::async_trait]
@@ -35,10 +36,7 @@ impl Lock for Etcd {
     ) -> Result<Response<lock::UnlockResponse>, Status> {
         let caller = self.caller(&request)?;
         let op = KvOp::DeleteRange(DeleteRange {
-            range: KeyRange {
-                key: Blob::from(&*request.into_inner().key),
-                range_end: Blob::default(),
-            },
+            range: key_range(&request.into_inner().key, &[]),
             prev_kv: false,
         });
         let (revision, _) = self.recipe(&caller, op).await?;
