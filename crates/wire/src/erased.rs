@@ -1,9 +1,9 @@
-//! One codec for all messages of `quorate.v1`.
+//! One codec for all messages of `quorate.v1`, and for those of the JSON gateway.
 //!
 //! tonic's client and server are generic over the codec. With a codec for each RPC they would be
 //! compiled 65 times, and the client again in each crate that uses it.
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -12,15 +12,26 @@ use crate::request_size::check_lists;
 use crate::small_buffers::{buffer_settings, encode_sized};
 
 /// A message of any type. It is encoded straight into tonic's buffer, without a copy.
-pub(crate) type AnyMessage = Box<dyn Encode>;
+pub type AnyMessage = Box<dyn Encode>;
 
-pub(crate) trait Encode: Send + Sync {
+/// What [`Erased`] can send.
+pub trait Encode: Send + Sync {
+    /// Appends the message to the buffer.
     fn encode_into(&self, buffer: &mut EncodeBuf<'_>);
 }
 
 impl<M: Message> Encode for M {
     fn encode_into(&self, buffer: &mut EncodeBuf<'_>) {
         encode_sized(self, buffer);
+    }
+}
+
+/// A message that is already encoded.
+pub struct Encoded(pub Vec<u8>);
+
+impl Encode for Encoded {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) {
+        buffer.put_slice(&self.0);
     }
 }
 
@@ -35,9 +46,9 @@ pub(crate) fn decode_request<M: Message + Default>(bytes: Bytes) -> Result<M, St
     decode(bytes)
 }
 
-/// Sends any message, and leaves received ones to [`decode`].
+/// Sends any message, and leaves received ones encoded.
 #[derive(Clone, Copy)]
-pub(crate) struct Erased;
+pub struct Erased;
 
 impl Codec for Erased {
     type Encode = AnyMessage;

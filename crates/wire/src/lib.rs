@@ -24,6 +24,7 @@ pub use bytes::WireMessage;
 pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions, TIMEOUT_MAX};
 pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent};
+pub use erased::{AnyMessage, Encoded, Erased};
 pub use files::{rename_durably, strip_bom};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use request_size::{request_items_max, set_memory_limit};

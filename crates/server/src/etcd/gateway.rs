@@ -19,6 +19,7 @@ use prost::Message;
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use quorate_types::Principal;
 use quorate_wire::rpc::{ETCD, Etcd, Rpc};
+use quorate_wire::{AnyMessage, Encoded, Erased};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -28,7 +29,6 @@ use tonic::{Status, Streaming};
 
 mod base64;
 mod body;
-mod codec;
 mod json;
 mod websocket;
 
@@ -42,7 +42,6 @@ use crate::http::pacer::{Lane, Paced};
 use crate::http::refusal::{http_status, json_error, with_json};
 use crate::policy::{Policy, gateway_paths};
 use body::{Trouble, Values};
-use codec::Raw;
 
 /// Larger answers are converted to JSON on a blocking thread.
 const LARGE_BYTES: usize = 256 * 1024;
@@ -186,13 +185,13 @@ async fn ask(
     let request = wrap.request(message);
     if method.gives_stream {
         let answered = client
-            .server_streaming(request, method.path.clone(), Raw)
+            .server_streaming(request, method.path.clone(), Erased)
             .await;
         let stream = answered.map_err(|status| stream_error(&status))?;
         let stream = results(stream, Arc::clone(method), ());
         return Ok(streamed(stream));
     }
-    let answered = client.unary(request, method.path.clone(), Raw).await;
+    let answered = client.unary(request, method.path.clone(), Erased).await;
     let (_, message, mut extensions) = answered.map_err(|status| error(&status))?.into_parts();
     let text = transcode(message, method, extensions.remove())
         .await
@@ -236,7 +235,7 @@ async fn exchange(
     // Dropped with the answer: then the service's input ends, and the body is no longer read.
     let guard = (AbortOnDropHandle::new(feeding), kept);
     let request = wrap.request(ReceiverStream::new(receiver));
-    let answered = client.streaming(request, method.path.clone(), Raw).await;
+    let answered = client.streaming(request, method.path.clone(), Erased).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
     let lines = results(stream, Arc::clone(method), guard);
     Ok(streamed(lines.take_until(gone.cancelled_owned())))
@@ -247,7 +246,7 @@ async fn exchange(
 async fn feed(
     method: &Method,
     values: &mut Values,
-    to: mpsc::Sender<Bytes>,
+    to: mpsc::Sender<AnyMessage>,
 ) -> Result<(), Trouble> {
     while let Some(message) = next_message(method, values).await? {
         if to.send(message).await.is_err() {
@@ -257,13 +256,13 @@ async fn feed(
     Ok(())
 }
 
-async fn next_message(method: &Method, values: &mut Values) -> Result<Option<Bytes>, Trouble> {
+async fn next_message(method: &Method, values: &mut Values) -> Result<Option<AnyMessage>, Trouble> {
     values.next(|it| encode(method, &it)).await?.transpose()
 }
 
-fn encode(method: &Method, json: &serde_json::Value) -> Result<Bytes, Trouble> {
+fn encode(method: &Method, json: &serde_json::Value) -> Result<AnyMessage, Trouble> {
     let message = json::read(json, &method.input).map_err(Trouble::Malformed)?;
-    Ok(message.encode_to_vec().into())
+    Ok(Box::new(Encoded(message.encode_to_vec())))
 }
 
 /// A large read keeps its permit until this is done.
