@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_consensus::{Configuration, Member, Timing, TimingBounds, VoterSet};
+use quorate_consensus::{Configuration, Timing, TimingBounds, VoterSet};
 use quorate_coord::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX};
 use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, DriftBound, FeatureLevel, ReplicaId};
 
@@ -455,19 +455,7 @@ impl ServerConfig {
         if self.joined.is_some() {
             return Configuration::default();
         }
-        let members: BTreeMap<ReplicaId, Member> = self
-            .initial_cluster
-            .iter()
-            .map(|m| {
-                let member = Member {
-                    name: m.name.clone(),
-                    peer_address: m.peer_address.clone(),
-                    client_address: m.client_address.clone(),
-                    ..Member::default()
-                };
-                (m.id, member)
-            })
-            .collect();
+        let members = BTreeMap::from_iter(self.initial_cluster.iter().map(InitialMember::entry));
         Configuration {
             epoch: ConfigEpoch(1),
             incoming: VoterSet::majority(members.keys().copied().collect()),

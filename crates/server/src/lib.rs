@@ -41,7 +41,7 @@ mod witness;
 
 pub use api::links::{peer_unreachable, server_lags};
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};
-pub use data::boot::{BootError, Whose, identity_in};
+pub use data::boot::{BootError, identity_in};
 pub use data::recover::{Dropped, Rescued};
 pub use data::rescued_log::RescuedLog;
 pub use data::saved::{Restored, Saved, SavedError, SavedSummary};

@@ -3,7 +3,7 @@
 //! Adds and removes links and dialling tasks as members come and go. Decides nothing about the
 //! membership.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,19 +39,10 @@ pub(crate) struct Known {
 
 impl Known {
     pub(crate) fn new(configuration: Arc<Configuration>, joined: &[InitialMember]) -> Self {
-        let member = |member: &InitialMember| {
-            let found = Member {
-                name: member.name.clone(),
-                peer_address: member.peer_address.clone(),
-                client_address: member.client_address.clone(),
-                ..Member::default()
-            };
-            (member.id, found)
-        };
         Self {
             configuration,
             committed: false,
-            joined: joined.iter().map(member).collect(),
+            joined: joined.iter().map(InitialMember::entry).collect(),
             introduced: BTreeMap::new(),
         }
     }
@@ -194,35 +185,22 @@ impl Roster {
         let members = known.addresses();
         let now = Instant::now();
         for (id, address) in members.iter().filter(|(id, _)| **id != self.own) {
-            let is_as_before = dialled
-                .get(id)
-                .is_some_and(|before| before.address == *address);
-            if is_as_before {
-                if let Some(before) = dialled.get_mut(id) {
-                    before.until = None;
+            match dialled.get_mut(id) {
+                Some(before) if before.address == *address => before.until = None,
+                _ => {
+                    dialled.remove(id);
+                    dialled.insert(*id, self.dial(*id, (*address).to_owned()));
                 }
-            } else {
-                dialled.remove(id);
-                dialled.insert(*id, self.dial(*id, (*address).to_owned()));
             }
         }
-        let left: BTreeSet<ReplicaId> = dialled
-            .keys()
-            .copied()
-            .filter(|id| !members.contains_key(id))
-            .collect();
-        for id in left {
-            let Some(member) = dialled.get_mut(&id) else {
-                continue;
-            };
-            let until = *member.until.get_or_insert(now + FAREWELL);
-            if until <= now {
-                dialled.remove(&id);
-                self.peers.remove(id);
-                // A removed peer is not dialled again, so probation must not wait for it.
-                self.introduction.probation.note(id, false);
-                tracing::info!(peer = id.0, "no longer connecting to a removed member");
-            }
+        let is_due = |id: &ReplicaId, member: &mut Dialled| {
+            !members.contains_key(id) && *member.until.get_or_insert(now + FAREWELL) <= now
+        };
+        for id in dialled.extract_if(.., is_due).map(|(id, _)| id) {
+            self.peers.remove(id);
+            // A removed peer is not dialled again, so probation must not wait for it.
+            self.introduction.probation.note(id, false);
+            tracing::info!(peer = id.0, "no longer connecting to a removed member");
         }
     }
 

@@ -62,12 +62,8 @@ struct Verbose {
     verbose: Option<String>,
 }
 
-struct Check {
-    name: &'static str,
-    failure: Option<String>,
-}
-
-async fn checks(web: &Web) -> Vec<Check> {
+/// The name of each check, and why it has failed.
+async fn checks(web: &Web) -> [(&'static str, Option<String>); 3] {
     let status = timeout(READY_TIMEOUT, web.api.calls.status()).await;
     let stalled = status.ok().flatten().and_then(|status| status.disk_stalled);
     let stalled =
@@ -91,26 +87,13 @@ async fn checks(web: &Web) -> Vec<Check> {
             Err(_) => Some("no answer in time".to_owned()),
         },
     };
-    vec![
-        Check {
-            name: "disk",
-            failure: disk,
-        },
-        Check {
-            name: "leader",
-            failure: leader,
-        },
-        Check {
-            name: "read",
-            failure: read,
-        },
-    ]
+    [("disk", disk), ("leader", leader), ("read", read)]
 }
 
 /// Answers whether the server can take calls now.
 async fn readyz(State(web): State<Web>, Query(query): Query<Verbose>) -> Response {
     let checks = checks(&web).await;
-    let ready = checks.iter().all(|check| check.failure.is_none());
+    let ready = checks.iter().all(|(_, failure)| failure.is_none());
     let status = if ready {
         StatusCode::OK
     } else {
@@ -120,10 +103,10 @@ async fn readyz(State(web): State<Web>, Query(query): Query<Verbose>) -> Respons
         return "ok\n".into_response();
     }
     let mut text = String::new();
-    for check in checks {
-        match check.failure {
-            None => text.push_str(&format!("[+] {} ok\n", check.name)),
-            Some(why) => text.push_str(&format!("[-] {} failed: {why}\n", check.name)),
+    for (name, failure) in checks {
+        match failure {
+            None => text.push_str(&format!("[+] {name} ok\n")),
+            Some(why) => text.push_str(&format!("[-] {name} failed: {why}\n")),
         }
     }
     text.push_str(if ready { "ready\n" } else { "not ready\n" });
@@ -173,7 +156,7 @@ async fn health(State(web): State<Web>, RawQuery(query): RawQuery) -> Response {
         failed.extend(failure(&web).await);
     } else {
         let checks = checks(&web).await.into_iter();
-        failed.extend(checks.filter_map(|check| check.failure));
+        failed.extend(checks.filter_map(|(_, failure)| failure));
     }
     let (status, health) = if failed.is_empty() {
         (StatusCode::OK, "true")
@@ -209,12 +192,12 @@ async fn version(State(web): State<Web>) -> Json<Version> {
 }
 
 async fn metrics(State(web): State<Web>) -> Response {
-    let version = web.api.publisher.version();
+    let (metrics, version) = (&web.api.metrics, web.api.publisher.version());
     for phase in Phase::ALL {
         let count = version.state.groups().count_in(phase);
-        web.api.metrics.set_groups(phase.name(), count);
+        metrics.set_groups(phase.name(), count);
     }
-    let (metrics, shards) = (&web.api.metrics, version.shard_health());
+    let shards = version.shard_health();
     metrics.shards_leaderless.set(shards.leaderless);
     metrics.shards_under_replicated.set(shards.under_replicated);
     metrics
@@ -242,22 +225,19 @@ async fn metrics(State(web): State<Web>) -> Response {
             version.state.is_alarmed(kind),
         );
     }
-    web.api
-        .metrics
-        .set_sessions(version.state.sessions().count());
+    metrics.set_sessions(version.state.sessions().count());
     if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
-        web.api
-            .metrics
+        metrics
             .expiry_lag_seconds
             .set(status.expiry_lag.unwrap_or_default().as_secs_f64());
-        web.api.metrics.waiting_calls.set(status.calls as f64);
-        web.api.metrics.witness_kept.set(status.kept as f64);
+        metrics.waiting_calls.set(status.calls as f64);
+        metrics.witness_kept.set(status.kept as f64);
     }
     let kind = [(
         header::CONTENT_TYPE,
         "text/plain; version=0.0.4; charset=utf-8",
     )];
-    (kind, web.api.metrics.render()).into_response()
+    (kind, metrics.render()).into_response()
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use quorate_consensus::Member;
 use quorate_types::ReplicaId;
 
 use super::{CLIENT_PORT, ConfigError, PEER_PORT};
@@ -20,6 +21,19 @@ pub struct InitialMember {
     pub peer_address: String,
     /// `host:port` where clients reach it.
     pub client_address: String,
+}
+
+impl InitialMember {
+    /// Its entry in a configuration's members.
+    pub(crate) fn entry(&self) -> (ReplicaId, Member) {
+        let member = Member {
+            name: self.name.clone(),
+            peer_address: self.peer_address.clone(),
+            client_address: self.client_address.clone(),
+            ..Member::default()
+        };
+        (self.id, member)
+    }
 }
 
 /// Reads `s1=host:2380,s2=host:2380/host:2379,...`.

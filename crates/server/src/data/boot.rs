@@ -11,7 +11,7 @@ use quorate_keys::MemberKey;
 use quorate_storage::{
     DataDir, FileLog, Identity, LogOptions, OsDisk, Recovered, SnapshotStore, StorageError,
 };
-use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, LogIndex, ReplicaId};
+use quorate_types::{ClusterEpoch, ConfigEpoch, LogIndex, ReplicaId};
 
 use crate::clock;
 use crate::config::ServerConfig;
@@ -119,36 +119,13 @@ pub(crate) struct Booted {
     pub(crate) state: State,
 }
 
-/// The cluster and member to which a data directory belongs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Whose {
-    /// The cluster.
-    pub cluster: ClusterId,
-    /// How often the cluster was restored.
-    pub epoch: ClusterEpoch,
-    /// The member.
-    pub member: ReplicaId,
-}
-
 /// Reads to which member a data directory belongs; `None` if it is not initialized.
 ///
 /// # Errors
 /// [`BootError`]: it cannot be used; the hint says what to do.
-pub fn identity_in(path: &std::path::Path) -> Result<Option<Whose>, BootError> {
+pub fn identity_in(path: &std::path::Path) -> Result<Option<Identity>, BootError> {
     match DataDir::open(path) {
-        Ok(dir) => {
-            let Identity {
-                cluster,
-                member,
-                epoch,
-                ..
-            } = dir.identity();
-            Ok(Some(Whose {
-                cluster,
-                epoch,
-                member,
-            }))
-        }
+        Ok(dir) => Ok(Some(dir.identity())),
         Err(StorageError::NotInitialized { .. }) => Ok(None),
         Err(error) => Err(error.into()),
     }
