@@ -402,12 +402,6 @@ impl Admission {
         })
     }
 
-    /// Whether this caller's connection has streams that wait for a turn to catch up.
-    fn waits_to_catch_up(&self, user: &Principal, source: Source) -> bool {
-        let queue = self.classes[Class::CatchUps as usize].lock();
-        queue.has_waiters(user, source)
-    }
-
     /// Waits until a stream may catch up. It cannot be refused, so it lines up again after a pause.
     /// The pause grows, which gives most turns to those that can still finish in time.
     async fn admit_catch_up(&self, origin: &Origin, user: &Principal) -> Permit {

@@ -93,10 +93,7 @@ impl Turn {
 
     /// Whether the stream may scan a piece. If not, it is in line.
     pub(crate) fn may_scan(&mut self) -> bool {
-        // In a flood, the first pieces alone would take much of the time.
-        if !std::mem::replace(&mut self.is_behind, true)
-            && !(self.admission).waits_to_catch_up(&self.user, self.origin.source)
-        {
+        if !std::mem::replace(&mut self.is_behind, true) {
             return true;
         }
         if let Some((_, progress)) = self.asked.as_ref().filter(|(task, _)| !task.is_finished()) {
@@ -219,7 +216,7 @@ mod tests {
         assert!(turn.0.asked.is_none());
 
         let mut waiting = Box::pin(turn.begin(Duration::from_secs(60)));
-        while !admission.waits_to_catch_up(&user, Default::default()) {
+        while admission.classes[Class::CatchUps as usize].lock().waiting() == 0 {
             assert!((&mut waiting).now_or_never().is_none());
             tokio::task::yield_now().await;
         }
