@@ -32,12 +32,17 @@ const CLOSING_TIME: Duration = Duration::from_micros(200);
 /// Narrow watches stay synced even at full memory, where they could not catch up.
 const ROOM_BYTES_MIN: usize = 8 << 20;
 
+/// Without a stream, changes are dispatched only this often, which frees the versions kept for that.
+const UNWATCHED_INTERVAL: Duration = Duration::from_millis(100);
+
 type Watches = KvWatches<Arc<Notify>>;
 
 pub(crate) struct KvHub {
     watches: Mutex<Watches>,
     /// Closed streams take turns, so that their pieces do not add up.
     closing: tokio::sync::Mutex<()>,
+    /// Notified when a stream is opened.
+    opened: Notify,
     admission: Arc<Admission>,
     publisher: Arc<Publisher>,
     metrics: Arc<Metrics>,
@@ -90,6 +95,7 @@ impl KvHub {
         Arc::new(Self {
             watches: Mutex::new(KvWatches::new(revision, KvWatchLimits::default())),
             closing: tokio::sync::Mutex::default(),
+            opened: Notify::new(),
             admission,
             publisher,
             metrics,
@@ -148,6 +154,10 @@ impl KvHub {
                 self.dispatch_through(older, &mut woken).await;
             }
             self.dispatch_through(newest, &mut woken).await;
+            // Otherwise each write would wake the network thread of every server, for nothing.
+            if self.lock().stats().streams == 0 {
+                let _ = tokio::time::timeout(UNWATCHED_INTERVAL, self.opened.notified()).await;
+            }
             changes.changed().await.expect("self holds the publisher");
         }
     }
@@ -198,6 +208,7 @@ impl KvHub {
     ) -> (Arc<KvStream>, KvReader) {
         let wake = Arc::new(Notify::new());
         let id = self.lock().open(Arc::clone(&wake));
+        self.opened.notify_one();
         let stream = Arc::new(KvStream {
             hub: Arc::clone(self),
             id,
