@@ -348,14 +348,21 @@ impl Dialler {
         let (reader, writer) = tokio::io::split(stream);
         let pulse = Pulse::new();
         let is_vital = self.lane == Lane::Vital;
+        let ending = async {
+            tokio::select! {
+                error = self.read_forever(reader, &pulse, answers) => Ended::Lost(error),
+                better = self.replace(&pulse, random), if is_vital && answers => Ended::Replaced(better),
+                better = self.verify(process), if is_vital => Ended::Replaced(better),
+                () = self.path.renewed_since(renewals), if !is_vital => Ended::Renewed,
+                // Reconnecting gives both sides the reason for the refusal.
+                () = self.introduction.levels.above(level) => Ended::Lost(io::Error::other("the peer runs an older release than the cluster requires")),
+            }
+        };
+        // The set polls it only when it is woken, and not for each message that is sent.
+        let mut ending = FuturesUnordered::from_iter([ending]);
         tokio::select! {
             error = self.write_forever(writer, &pulse, answers, level) => Ended::Lost(error),
-            error = self.read_forever(reader, &pulse, answers) => Ended::Lost(error),
-            better = self.replace(&pulse, random), if is_vital && answers => Ended::Replaced(better),
-            better = self.verify(process), if is_vital => Ended::Replaced(better),
-            () = self.path.renewed_since(renewals), if !is_vital => Ended::Renewed,
-            // Reconnecting gives both sides the reason for the refusal.
-            () = self.introduction.levels.above(level) => Ended::Lost(io::Error::other("the peer runs an older release than the cluster requires")),
+            Some(ended) = ending.next() => ended,
         }
     }
 
