@@ -30,10 +30,10 @@ mod trouble;
 pub(crate) use dial::{Dialler, dial_forever};
 pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
+pub(crate) use link::Link;
 pub(crate) use listen::{PeerListener, accept_forever, configure, limit_segments};
 pub(crate) use probation::Probation;
 
-use link::Link;
 use path::Path;
 
 use crate::admission::memory::Memory;
@@ -126,13 +126,20 @@ impl Peers {
     /// Queues a message without waiting. A full lane drops its oldest message; a lane without a
     /// connection drops the new one.
     pub(crate) fn send(&self, to: ReplicaId, message: PeerMessage) {
+        if let Some(link) = self.queue(to, message) {
+            link.wake();
+        }
+    }
+
+    /// Like [`send`](Self::send), but the message may wait until the caller wakes the link.
+    pub(crate) fn queue(&self, to: ReplicaId, message: PeerMessage) -> Option<Arc<Link>> {
         if matches!(message, PeerMessage::Consensus(Message::TimeoutNow { .. })) {
             self.has_handed_over.store(true, Ordering::Relaxed);
         }
         // A peer without queues (a removed one, say) cannot be reached.
         let links = self.links.read().expect("no holder of this lock panics");
-        if let Some(lanes) = links.get(&to) {
-            lanes.links[&message.lane()].push(message);
-        }
+        let link = &links.get(&to)?.links[&message.lane()];
+        link.push(message);
+        Some(Arc::clone(link))
     }
 }

@@ -60,7 +60,7 @@ impl Link {
         self.queue.lock().expect("no holder of this lock panics")
     }
 
-    /// Queues a message.
+    /// Queues a message. Call [`wake`](Self::wake) afterwards.
     pub(super) fn push(&self, message: PeerMessage) {
         let mut queue = self.lock();
         if !queue.open {
@@ -84,7 +84,10 @@ impl Link {
             self.dropped.increment(1);
         }
         queue.messages.push_back(message);
-        drop(queue);
+    }
+
+    /// Has the connection send what is queued.
+    pub(crate) fn wake(&self) {
         self.arrived.notify_one();
     }
 

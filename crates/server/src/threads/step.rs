@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
-use quorate_consensus::{FatalError, Laggard, Role, WriteSeq};
+use quorate_consensus::{FatalError, Laggard, Message, Role, WriteSeq};
 use quorate_coord::Event;
 use quorate_replica::{
     CallId, Compared, Input, Output, PeerMessage, Published, Refusal, Replica, Request, Response,
@@ -25,7 +25,7 @@ use crate::data::boot::SharedDataDir;
 use crate::entry_label::EntryLabel;
 use crate::membership::Known;
 use crate::metrics::Metrics;
-use crate::peer::{Levels, Peers};
+use crate::peer::{Levels, Link, Peers};
 use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::apply::{Work, WorkSender};
@@ -73,6 +73,7 @@ impl StepThread {
             own: replica.id(),
             reach,
             held: VecDeque::new(),
+            heartbeat_links: Vec::new(),
             responders: HashMap::default(),
             leaderless_since: Some(Instant::now()),
         };
@@ -148,7 +149,11 @@ impl StepThread {
                 .queue_log
                 .set((round.log.len() + round.log_left) as f64);
             metrics.queue_calls.set(round.calls.len() as f64);
-            if self.round(round, &mut out).is_break() {
+            let flow = self.round(round, &mut out);
+            for link in self.hands.heartbeat_links.drain(..) {
+                link.wake();
+            }
+            if flow.is_break() {
                 return;
             }
             watched.step.end();
@@ -326,6 +331,8 @@ struct Hands {
     own: ReplicaId,
     reach: Reach,
     held: VecDeque<(WriteSeq, ReplicaId, PeerMessage)>,
+    /// The links with a heartbeat of this round. Links send in the order in which they are woken.
+    heartbeat_links: Vec<Arc<Link>>,
     responders: HashMap<CallId, Responder>,
     leaderless_since: Option<Instant>,
 }
@@ -344,11 +351,21 @@ impl Hands {
         }
     }
 
+    /// A commit is announced to all followers, but the one that waits for an answer goes first.
+    fn send(&mut self, to: ReplicaId, message: PeerMessage) {
+        if matches!(message, PeerMessage::Consensus(Message::Heartbeat { .. })) {
+            let link = self.reach.peers.queue(to, message);
+            self.heartbeat_links.extend(link);
+        } else {
+            self.reach.peers.send(to, message);
+        }
+    }
+
     /// Carries out one output. Breaks if the replica must stop.
     fn carry_out(&mut self, output: Output) -> ControlFlow<()> {
         match output {
             Output::Persist(write) => return go_on(&self.reach.writer.send(write)),
-            Output::Send { to, message } => self.reach.peers.send(to, message),
+            Output::Send { to, message } => self.send(to, message),
             Output::SendAfterPersist { write, to, message } => {
                 self.held.push_back((write, to, message));
             }
