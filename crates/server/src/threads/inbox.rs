@@ -65,6 +65,15 @@ pub(crate) struct Round {
     pub(crate) log_left: usize,
 }
 
+/// What new commands do while the step thread waits. Keep-alives and reads always wake it.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Commands {
+    #[default]
+    Wake,
+    /// They are taken once something else has ended the wait.
+    Gather,
+}
+
 #[derive(Default)]
 struct Queues {
     vital: VecDeque<Waiting>,
@@ -77,13 +86,18 @@ struct Queues {
     closed: bool,
     /// The step thread waits, and nobody has woken it yet.
     is_asleep: bool,
+    commands: Commands,
 }
 
 impl Queues {
-    fn is_empty(&self) -> bool {
-        self.vital.is_empty()
+    fn lets_sleep(&self) -> bool {
+        let can_calls_wait = match self.commands {
+            Commands::Wake => self.calls.is_empty(),
+            Commands::Gather => self.keep_alives + self.reads == 0,
+        };
+        can_calls_wait
+            && self.vital.is_empty()
             && self.log.is_empty()
-            && self.calls.is_empty()
             && self.status.is_empty()
             && !self.closed
     }
@@ -185,7 +199,9 @@ impl Inbox {
         queues.reads += usize::from(is_read);
         queues.call_bytes += bytes;
         queues.calls.push(call);
-        self.wake(queues);
+        if !queues.lets_sleep() {
+            self.wake(queues);
+        }
         Ok(())
     }
 
@@ -220,13 +236,14 @@ impl Inbox {
 
     /// Waits at most `timeout` for any input. If there is some already, lets other tasks of this
     /// thread run first.
-    pub(crate) async fn arrived(&self, timeout: Duration) {
-        let is_empty = {
+    pub(crate) async fn arrived(&self, timeout: Duration, commands: Commands) {
+        let may_sleep = {
             let mut queues = self.lock();
-            queues.is_asleep = queues.is_empty();
+            queues.commands = commands;
+            queues.is_asleep = queues.lets_sleep();
             queues.is_asleep
         };
-        if is_empty && !timeout.is_zero() {
+        if may_sleep && !timeout.is_zero() {
             let _ = tokio::time::timeout(timeout, self.arrived.notified()).await; // either will do
         } else {
             tokio::task::yield_now().await;
@@ -253,6 +270,8 @@ impl Inbox {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     fn call(request: Request) -> Call {
@@ -301,10 +320,32 @@ mod tests {
     #[tokio::test]
     async fn waiting_ends_at_the_timeout_or_with_an_input() {
         let inbox = Inbox::new();
-        inbox.arrived(Duration::from_millis(5)).await;
+        inbox
+            .arrived(Duration::from_millis(5), Commands::Wake)
+            .await;
         assert!(inbox.take(1).vital.is_empty());
         let push = async { inbox.push(Input::Tick) };
-        tokio::join!(inbox.arrived(Duration::from_secs(60)), push);
+        tokio::join!(inbox.arrived(Duration::from_secs(60), Commands::Wake), push);
         assert_eq!(inbox.take(1).vital.len(), 1);
+    }
+
+    #[tokio::test]
+    async fn gathered_commands_wait_for_a_read_or_the_timeout() {
+        let inbox = Inbox::new();
+        let command = || call(Request::TransferLeader { to: None });
+        let mut waiting = Box::pin(inbox.arrived(Duration::from_secs(600), Commands::Gather));
+        for _ in 0..2 {
+            assert!(inbox.push_call(command()).is_ok());
+            assert!((&mut waiting).now_or_never().is_none());
+        }
+        assert!(inbox.push_call(call(Request::Read)).is_ok());
+        assert!(waiting.now_or_never().is_some());
+        assert_eq!(inbox.take(1).calls.len(), 3);
+
+        assert!(inbox.push_call(command()).is_ok());
+        inbox
+            .arrived(Duration::from_millis(1), Commands::Gather)
+            .await;
+        assert_eq!(inbox.take(1).calls.len(), 1);
     }
 }

@@ -30,7 +30,7 @@ use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::apply::{Work, WorkSender};
 use crate::threads::crowding::RunQueue;
-use crate::threads::inbox::{Call, Inbox, Responder, Round, Waiting, size_bytes};
+use crate::threads::inbox::{Call, Commands, Inbox, Responder, Round, Waiting, size_bytes};
 use crate::threads::planner::PlanSender;
 use crate::threads::record;
 use crate::threads::snapshot::{Job, JobSender};
@@ -43,6 +43,12 @@ const LOG_PER_ROUND: usize = 16;
 
 /// Maximum size of calls given to the replica together.
 const CALL_BYTES_TOGETHER: usize = 4 * 1024 * 1024;
+
+/// With this many calls unanswered, a round follows soon anyway, and new commands wait for it. The
+/// larger batches share their system calls and syncs.
+const BUSY_CALLS: usize = 8;
+/// Commands wait like that only for this long after the last calls were taken.
+const GATHER_TIME: Duration = Duration::from_millis(1);
 
 /// Role, term and leader, as last announced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,14 +128,19 @@ impl StepThread {
         {
             return;
         }
-        let mut log_left = 0;
+        let (mut log_left, mut gather_until) = (0, Instant::now());
         loop {
             let wait = if log_left > 0 {
                 Duration::ZERO
             } else {
                 self.replica.deadline().since(clock::now())
             };
-            self.inbox.arrived(wait).await;
+            let left = gather_until.saturating_duration_since(Instant::now());
+            if self.hands.responders.len() >= BUSY_CALLS && !left.is_zero() {
+                self.inbox.arrived(wait.min(left), Commands::Gather).await;
+            } else {
+                self.inbox.arrived(wait, Commands::Wake).await;
+            }
             let round = self.inbox.take(LOG_PER_ROUND);
             if round.closed
                 || self
@@ -144,6 +155,9 @@ impl StepThread {
             let begun = Instant::now();
             watched.step.begin();
             log_left = round.log_left;
+            if !round.calls.is_empty() {
+                gather_until = begun + GATHER_TIME;
+            }
             metrics.queue_vital.set(round.vital.len() as f64);
             metrics
                 .queue_log
