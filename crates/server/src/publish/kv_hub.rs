@@ -207,7 +207,14 @@ impl KvHub {
         user: Principal,
     ) -> (Arc<KvStream>, KvReader) {
         let wake = Arc::new(Notify::new());
-        let id = self.lock().open(Arc::clone(&wake));
+        let id = {
+            let mut watches = self.lock();
+            // Dispatch has rested. A watch from before a compaction must not count as synced.
+            if watches.stats().streams == 0 {
+                watches.dispatch(self.publisher.version().state.kv(), &mut Vec::new());
+            }
+            watches.open(Arc::clone(&wake))
+        };
         self.opened.notify_one();
         let stream = Arc::new(KvStream {
             hub: Arc::clone(self),

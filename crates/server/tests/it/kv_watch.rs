@@ -521,3 +521,25 @@ async fn who_requires_a_leader_hears_that_there_is_none() {
     };
     KvClient::new(channel.clone()).range(range).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_watch_of_a_server_learns_of_a_compaction_just_before_it() {
+    let cluster = Cluster::start(1).await;
+    let channel = channel(&cluster, 0).await;
+    let mut kv = KvClient::new(channel.clone());
+    put(&mut kv, "a", "1").await;
+    let start_revision = put(&mut kv, "a", "2").await;
+    let revision = put(&mut kv, "a", "3").await;
+    let physical = false;
+    kv.compact(CompactionRequest { revision, physical })
+        .await
+        .unwrap();
+    let mut watching = Watching::open(&channel).await;
+    let request = WatchCreateRequest {
+        start_revision,
+        ..create("a", "")
+    };
+    watching.create(request).await;
+    assert!(watching.next().await.created);
+    assert_eq!(watching.next().await.compact_revision, revision);
+}
