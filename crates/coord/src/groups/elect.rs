@@ -311,3 +311,23 @@ pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<Elected> {
     };
     Some((winner, decided))
 }
+
+#[test]
+fn rendezvous_hash_is_stable_and_spreads() {
+    let node = |n: &str| NodeName::new(n).expect("a name");
+    let nodes = [node("a"), node("b"), node("c")];
+    let mut wins = [0; 3];
+    for shard in 0..3_000 {
+        let group = GroupName::new(&format!("orders/{shard:04}")).expect("a name");
+        let best = (0..3)
+            .max_by_key(|n| hash(&group, &nodes[*n]))
+            .expect("three nodes");
+        wins[best] += 1;
+    }
+    assert!(
+        wins.iter().all(|w| (900..1_100).contains(w)),
+        "uneven: {wins:?}"
+    );
+    let group = GroupName::new("orders/0042").expect("a name");
+    assert_eq!(hash(&group, &nodes[0]), hash(&group, &node("a")));
+}

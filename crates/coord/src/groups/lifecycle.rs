@@ -363,6 +363,11 @@ impl GroupWriter<'_> {
         let Some(group) = self.groups.try_by_id(id) else {
             return;
         };
+        debug_assert!(
+            (group.contenders.keys()).all(|session| self.sessions.get(*session).is_some()),
+            "{:?} is settled before a contender whose session has ended is removed",
+            group.key.name
+        );
         match group.phase {
             Phase::Vacant => self.settle_vacant(cx, id),
             Phase::Polling => self.settle_poll(cx, id, false),
