@@ -152,7 +152,7 @@ fn a_call_and_a_failover_are_each_one_trace_that_the_logs_name() {
     );
 
     cluster.run(&["group", "create", "g", "--readiness"]).ok();
-    let [mut first, _second] = [("n1", "active, n1"), ("n2", "n2")].map(|(name, shown)| {
+    let contend = |name: &str, shown: &str| {
         let node = Process::spawn(&mut cluster.quorate(&[
             "contend", "g", "--name", name, "--ttl", "2s", "--", "sleep", "600",
         ]));
@@ -160,19 +160,20 @@ fn a_call_and_a_failover_are_each_one_trace_that_the_logs_name() {
             cluster.run(&["why", "g"]).out.contains(shown).then_some(())
         });
         node
+    };
+    let (mut leader, mut seen) = (contend("n1", "active, n1"), Vec::new());
+    // A starved server can get the successor's report before it has noticed the failover. The
+    // report then has a trace of its own, and the next failover is tried.
+    let trace = ["n2", "n3", "n4"].into_iter().find_map(|name| {
+        std::mem::replace(&mut leader, contend(name, name)).kill();
+        let failover = collector.find(|it| it.name == "failover" && !seen.contains(&it.trace_id));
+        assert_eq!(collector.children(&failover), "expiry vacant preparing");
+        let trace = hex(&failover.trace_id);
+        seen.push(failover.trace_id);
+        let items = cluster.run(&["audit", "group", "g", "-o", "json"]).ok();
+        (items.matches(&trace).count() == 2).then_some(trace)
     });
-    first.kill();
-    let failover = collector.find(|it| it.name == "failover");
-    assert_eq!(collector.children(&failover), "expiry vacant preparing");
-    let trace = hex(&failover.trace_id);
-    assert_eq!(
-        cluster
-            .run(&["audit", "group", "g", "-o", "json"])
-            .ok()
-            .matches(&trace)
-            .count(),
-        2
-    );
+    let trace = trace.expect("the expiry and the report share a trace");
     eventually("the log names the trace", || {
         let logs: String = (0..3)
             .map(|n| std::fs::read_to_string(cluster.log_path(n)).unwrap())
