@@ -4,6 +4,8 @@ mod apply;
 mod follow;
 mod spec;
 
+use std::collections::BTreeSet;
+
 use quorate_client::ApiErrorKind;
 use quorate_client::api::{Freshness, GroupDetail, GroupView, ListGroups, PAGE_MAX};
 use quorate_types::Revision;
@@ -132,6 +134,10 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
         .iter()
         .map(|name| Ok((group_name(name)?, spec.clone())))
         .collect::<anyhow::Result<Vec<_>>>()?;
+    let mut seen = BTreeSet::new();
+    if let Some((name, _)) = groups.iter().find(|(name, _)| !seen.insert(name)) {
+        return Err(Failure::usage(format!("group `{name}` is named twice")).into());
+    }
     let names = if groups.len() == 1 {
         format!("group `{}`", groups[0].0)
     } else {

@@ -183,7 +183,7 @@ fn is_healthy(agents: &[AgentDetail], node: &NodeName) -> bool {
 fn sized(mut spec: ShardSpec, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
     if replicas <= acks {
         let message = format!(
-            "`WAIT {acks}` needs at least {} servers, not {replicas}",
+            "`WAIT {acks}` needs at least {} Redis instances, not {replicas}",
             acks + 1
         );
         return Err(Failure::usage(message).into());

@@ -158,6 +158,7 @@ fn wrong_usage_is_code_2_and_does_nothing() {
     check(&["group", "show", &"x".repeat(513)], "at most 512");
     check(&["group", "create", "a\u{7}b"], "control character");
     check(&["node", "drain", "a\nb"], "control character");
+    check(&["group", "create", "a", "b", "a"], "`a` is named twice");
     check(
         &["--cacert", "/nowhere.pem", "status"],
         "read `/nowhere.pem`",

@@ -214,6 +214,7 @@ fn meaning(status: &Status) -> (ErrorKind, KvFault) {
             ErrorKind::Retry
         }
         Code::Unimplemented => return (ErrorKind::Invalid, KvFault::Unsupported),
+        Code::PermissionDenied if fault == KvFault::ReadOnlyKey => ErrorKind::Denied,
         Code::PermissionDenied => return (ErrorKind::Denied, KvFault::PermissionDenied),
         Code::Unauthenticated => return (ErrorKind::Denied, KvFault::Unauthenticated),
         Code::InvalidArgument if fault == KvFault::Unauthenticated => ErrorKind::Denied,
@@ -264,6 +265,13 @@ mod tests {
             &Status::resource_exhausted(full),
             &ErrorKind::Denied,
             KvFault::NoSpace,
+            false,
+        );
+        let own = "quorate: \"/quorate/a\" is below /quorate/, which is read-only";
+        check(
+            &Status::permission_denied(own),
+            &ErrorKind::Denied,
+            KvFault::ReadOnlyKey,
             false,
         );
         let busy = "etcdserver: too many requests";
