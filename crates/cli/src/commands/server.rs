@@ -128,8 +128,8 @@ pub(crate) struct ServerArgs {
     /// Cost of hashing a password, 4 to 31; each step doubles the work.
     #[arg(long, value_name = "COST", help_heading = "Key space")]
     bcrypt_cost: Option<u32>,
-    /// Highest feature level to which this server lets the cluster rise; 1 keeps a downgrade to the
-    /// previous release possible.
+    /// Highest feature level to which this server lets the cluster rise; the current level keeps a
+    /// downgrade possible.
     #[arg(long, value_name = "LEVEL")]
     feature_level_max: Option<u32>,
     /// How long a stopping leader waits for its successor.

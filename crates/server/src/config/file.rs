@@ -68,8 +68,8 @@ pub struct ConfigFile {
     pub auth_token_ttl: Option<u64>,
     /// The work of hashing a password, 4 to 31; each step doubles it. Default: 10.
     pub bcrypt_cost: Option<u32>,
-    /// The highest feature level to which the cluster may be raised; 1 allows going back to the
-    /// previous release. Default: the highest that this release supports.
+    /// The highest feature level to which the cluster may be raised; the current one allows going
+    /// back to an older release. Default: the highest that this release supports.
     pub feature_level_max: Option<u32>,
     /// How long a stopping leader waits for its successor, in milliseconds. Default: 5000.
     pub shutdown_timeout_ms: Option<u64>,

@@ -41,7 +41,7 @@ impl Levels {
         if is_news {
             tracing::info!(
                 feature_level = level.0,
-                "the cluster's feature level was raised: servers of older releases are refused from now on"
+                "a feature level is in force: servers that do not support it are refused"
             );
         }
     }
