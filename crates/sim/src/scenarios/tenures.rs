@@ -38,15 +38,20 @@ pub(super) const LATE_DIRECTIVE: Scenario = Scenario {
     name: "late-directive",
     rule: "3",
     setup: || {
-        let late = (0..3).flat_map(|server| {
+        // One server at a time, so that a successor hears of its grant before the holder hears of
+        // the revocation.
+        let late = (0..3).map(|server| {
             let late = Fault::LateDirectives {
                 server,
                 by: ms(2_500),
-                lasts: ms(9_000),
+                lasts: ms(3_000),
             };
-            again(ms(2_000), ms(1), 1, &late)
+            (ms(2_000 + 3_000 * server as u64), late)
         });
-        let mut setup = peaceful(3, late.collect());
+        let force = Fault::ForcePausedHolder { lasts: ms(1) };
+        let plan = together([late.collect(), again(ms(2_100), ms(1_000), 9, &force)]);
+        let mut setup = peaceful(3, plan);
+        setup.ttl_ms = (800, 900);
         setup.faulty_for = ms(12_000);
         setup.callers = 16;
         setup.habits.violence = 95;
