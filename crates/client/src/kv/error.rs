@@ -185,7 +185,7 @@ fn fault_of(text: &str) -> KvFault {
         ("requested lease not found", KvFault::LeaseNotFound),
         ("lease already exists", KvFault::LeaseExists),
         ("key not found", KvFault::KeyNotFound),
-        ("read-only", KvFault::ReadOnlyKey),
+        ("which is read-only", KvFault::ReadOnlyKey),
         ("database space exceeded", KvFault::NoSpace),
         ("request is too large", KvFault::TooLarge),
         ("permission denied", KvFault::PermissionDenied),
@@ -272,6 +272,12 @@ mod tests {
             &Status::permission_denied(own),
             &ErrorKind::Denied,
             KvFault::ReadOnlyKey,
+            false,
+        );
+        check(
+            &Status::permission_denied("permission denied: user \"read-only\""),
+            &ErrorKind::Denied,
+            KvFault::PermissionDenied,
             false,
         );
         let busy = "etcdserver: too many requests";
