@@ -124,7 +124,8 @@ impl Poll<'_> {
         bids.any(|bid| bid.node == *node && tally.position(bid.session) == Some(tally.highest()))
     }
 
-    /// The bid of an answer's contender, in case no other has its data.
+    /// The bid of the contender that gave this answer, under the looser rules for a node that has
+    /// the only copy of the newest data.
     pub(super) fn bid_with_only_copy(&self, answer: &Answer) -> Option<Bid> {
         self.contest.bid(answer.session, Purpose::LeadWithOnlyCopy)
     }

@@ -32,7 +32,8 @@ const CLOSING_TIME: Duration = Duration::from_micros(200);
 /// Narrow watches stay synced even at full memory, where they could not catch up.
 const ROOM_BYTES_MIN: usize = 8 << 20;
 
-/// Without a stream, changes are dispatched only this often, which frees the versions kept for that.
+/// How often dispatch runs while no watch stream is open. It must still run, to free the version
+/// that is kept from before a compaction.
 const UNWATCHED_INTERVAL: Duration = Duration::from_millis(100);
 
 type Watches = KvWatches<Arc<Notify>>;
@@ -209,7 +210,8 @@ impl KvHub {
         let wake = Arc::new(Notify::new());
         let id = {
             let mut watches = self.lock();
-            // Dispatch has rested. A watch from before a compaction must not count as synced.
+            // Dispatch lags while no stream is open. Catch up, or a watch from a compacted revision
+            // would get events instead of being cancelled.
             if watches.stats().streams == 0 {
                 watches.dispatch(self.publisher.version().state.kv(), &mut Vec::new());
             }
