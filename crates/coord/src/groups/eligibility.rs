@@ -82,9 +82,7 @@ pub(crate) enum Obstacle {
     Restarting,
     /// The same, or such a step may be tried again.
     MayBeRestarted,
-    /// A step's command was ordered on its node, which has not been seen back since.
-    Taken,
-    /// It is taken, and neither a poll nor its health shows that it still has data.
+    /// A step has taken its node, and neither a poll nor its health shows that it still has data.
     MayBeWiped,
     /// More than a step excludes it, or the step may have harmed it.
     NotInReserve,
@@ -119,7 +117,7 @@ impl Purpose {
             // An unhealthy leader may still serve, and yet give no position. A step that works on
             // the leader is no reason to keep it.
             AnswerAsLeader      => (None, &[Failing]),
-            AnswerAsFollower    => (None, &[Unwell, Taken]),
+            AnswerAsFollower    => (None, &[Unwell]),
         }
     }
 
@@ -198,7 +196,6 @@ impl<'a> ContenderFacts<'a> {
             Obstacle::Unheard => health.is_unheard,
             Obstacle::Restarting => health.steps().is_restarting,
             Obstacle::MayBeRestarted => health.steps().may_be_restarted,
-            Obstacle::Taken => health.steps().is_taken,
             Obstacle::MayBeWiped => {
                 let is_polled = group.is_polled(self.replica.is_some());
                 !is_polled && !health.passes_health && health.steps().is_taken
