@@ -53,3 +53,7 @@ pub use tenure::{
     ProposedConfiguration, Report, SessionKey, StandingTenure, TenureId,
 };
 pub use time::{ClusterTime, DriftBound, Time, WallTime};
+
+/// The words by which servers refuse a write to their own keys. The code is that of a missing
+/// permission, so the SDK matches on them.
+pub const READ_ONLY_KEY_WORDS: &str = "which is read-only";

@@ -1,5 +1,6 @@
 //! Refusals by servers through etcd's API, told apart by gRPC code and text like in all clients.
 
+use quorate_types::READ_ONLY_KEY_WORDS;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use tonic::{Code, Status};
 
@@ -185,7 +186,7 @@ fn fault_of(text: &str) -> KvFault {
         ("requested lease not found", KvFault::LeaseNotFound),
         ("lease already exists", KvFault::LeaseExists),
         ("key not found", KvFault::KeyNotFound),
-        ("which is read-only", KvFault::ReadOnlyKey),
+        (READ_ONLY_KEY_WORDS, KvFault::ReadOnlyKey),
         ("database space exceeded", KvFault::NoSpace),
         ("request is too large", KvFault::TooLarge),
         ("permission denied", KvFault::PermissionDenied),

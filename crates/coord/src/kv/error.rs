@@ -2,6 +2,7 @@
 //! code and text that etcd's clients match on.
 
 use quorate_text::AUTHENTICATION_FAILED;
+use quorate_types::READ_ONLY_KEY_WORDS;
 use serde::{Deserialize, Serialize};
 
 /// A refusal by the key space, its leases or its users.
@@ -71,7 +72,7 @@ pub enum KvError {
     #[error("the TTL is too large")]
     TtlTooLarge,
     /// Only the state machine writes this key.
-    #[error("{key:?} is below /quorate/, which is read-only")]
+    #[error("{key:?} is below /quorate/, {READ_ONLY_KEY_WORDS}")]
     ReadOnlyKey {
         /// The key, as text.
         key: String,
