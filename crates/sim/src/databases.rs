@@ -17,6 +17,7 @@ use quorate_failover::{Question, Status, Stored};
 use quorate_types::{NodeName, Time};
 
 use self::agent::Agent;
+use self::faults::Sequel;
 use self::redis::{Mode, Redis};
 use crate::checkers::{Verdict, Violation};
 use crate::cluster::{Cluster, LEADER_CHANGES, Settings};
@@ -32,7 +33,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 15] = [
+pub const EXPECTED: [&str; 16] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -47,6 +48,7 @@ pub const EXPECTED: [&str; 15] = [
     "full syncs",
     "databases that lose data",
     "switches ordered",
+    "primaries lost during a switch",
     "sets resized",
 ];
 
@@ -55,7 +57,7 @@ pub const EXPECTED: [&str; 15] = [
 enum Weather {
     /// Only the servers go away: no write is refused.
     ServersAway,
-    /// Only planned switches: no accepted write is lost.
+    /// Only planned switches, in which the old primary may fail: no accepted write is lost.
     Switches,
     /// All faults, but one loss of data at a time.
     Rough,
@@ -105,8 +107,10 @@ struct World {
     weather: Weather,
     now_ms: u64,
     hosts: Vec<Host>,
-    /// A database that is going to hang, and when.
-    stall: Option<(usize, u64)>,
+    /// A replica makes progress in one of so many ticks.
+    replication_ticks: u8,
+    /// The second half of a fault, and when it strikes.
+    sequel: Option<(Sequel, u64)>,
     cluster: Cluster<Client>,
     /// Until when the servers were last ordered to have no quorum.
     away_until_ms: u64,
@@ -145,6 +149,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
             2..5 => Weather::Ruinous,
             _ => Weather::Rough,
         },
+        replication_ticks: [4, 4, 24][random.usize(..3)],
         random,
         now_ms: 0,
         cluster: Cluster::new(Settings {
@@ -157,7 +162,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         messages: Vec::new(),
         cuts: BTreeMap::new(),
         confirmed: BTreeSet::new(),
-        stall: None,
+        sequel: None,
         checked: 0,
         intact_primary: None,
         merges: merges::Merges::default(),

@@ -2,11 +2,19 @@
 
 use quorate_coord::Command;
 use quorate_failover::Stored;
-use quorate_types::{ShardOrder, TransferMode};
+use quorate_types::{NodeName, ShardOrder, TransferMode};
 
 use super::redis::Redis;
 use super::servers::{set, shard, spec};
 use super::{Client, FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
+
+/// What happens to a primary some time after a fault has prepared it.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Sequel {
+    Hangs(usize),
+    /// It is cut off, and those who promised not to replace it restart at once.
+    LosesPromisers(usize),
+}
 
 impl World {
     /// Whether the set has its size, and all members replicate from a writable primary.
@@ -42,8 +50,8 @@ impl World {
     }
 
     pub(super) fn inflict_faults(&mut self) {
-        if let Some((at, _)) = self.stall.take_if(|(_, from_ms)| *from_ms <= self.now_ms) {
-            self.hosts[at].redis.stopped_until_ms = self.now_ms + 2 * TTL_MS;
+        if let Some((sequel, _)) = self.sequel.take_if(|(_, at_ms)| *at_ms <= self.now_ms) {
+            self.inflict_sequel(sequel);
         }
         if !FAULTY_MS.contains(&self.now_ms) || self.random.u8(..80) > 0 {
             return;
@@ -75,13 +83,11 @@ impl World {
                 let other = self.random.usize(..HOSTS);
                 self.cuts.insert((at.min(other), at.max(other)), until_ms);
             }
-            7 => self
-                .cuts
-                .extend((0..=SERVERS).map(|it| ((at.min(it), at.max(it)), until_ms))),
+            7 => self.isolate(at, until_ms),
             8 => self.restart_agent(at, until_ms),
             9..12 => self.freeze(at, until_ms),
             14 => self.cut_from_servers(until_ms),
-            15 => self.restart_promisers(until_ms),
+            15 => self.lead_by_promises(),
             16 => self.resize_behind_a_cut(at, until_ms),
             17 => self.leave_one_with_the_servers(at),
             18 => self.stall_without_successors(),
@@ -131,25 +137,41 @@ impl World {
             return;
         };
         // The others need 3 s to notice.
-        self.stall = Some((primary, self.now_ms + 3_000));
+        self.sequel = Some((Sequel::Hangs(primary), self.now_ms + 3_000));
         let others = (0..HOSTS).filter(|it| *it != primary);
         self.cuts
             .extend(others.map(|at| ((at, SERVERS), FAULTY_MS.end)));
     }
 
-    /// A primary that only promises keep is cut off, and those who promised restart at once.
-    fn restart_promisers(&mut self, until_ms: u64) {
+    /// All sessions expire, so only promises keep the primary, and a restarted agent need not wait
+    /// for its old session.
+    fn lead_by_promises(&mut self) {
         let Some(primary) = self.writable().next() else {
             return;
         };
-        if self.is_linked(primary, SERVERS) {
-            return self.cuts.extend([((primary, SERVERS), until_ms + TTL_MS)]);
+        let until_ms = self.now_ms + self.random.u64(TTL_MS..3 * TTL_MS);
+        self.cuts
+            .extend((0..HOSTS).map(|at| ((at, SERVERS), until_ms)));
+        self.sequel = Some((Sequel::LosesPromisers(primary), until_ms));
+    }
+
+    fn inflict_sequel(&mut self, sequel: Sequel) {
+        self.trace(|| format!("FAULT {sequel:?}"));
+        let until_ms = self.now_ms + 2 * TTL_MS;
+        match sequel {
+            Sequel::Hangs(primary) => self.hosts[primary].redis.stopped_until_ms = until_ms,
+            Sequel::LosesPromisers(primary) => {
+                self.isolate(primary, until_ms);
+                for at in (0..HOSTS).filter(|at| *at != primary) {
+                    self.restart_agent(at, self.now_ms);
+                }
+            }
         }
-        for at in (0..HOSTS).filter(|it| *it != primary) {
-            self.cuts
-                .insert((at.min(primary), at.max(primary)), until_ms);
-            self.restart_agent(at, self.now_ms);
-        }
+    }
+
+    fn isolate(&mut self, at: usize, until_ms: u64) {
+        let links = (0..=SERVERS).map(|other| (at.min(other), at.max(other)));
+        self.cuts.extend(links.map(|link| (link, until_ms)));
     }
 
     /// Only the node that is removed keeps replicating.
@@ -166,6 +188,23 @@ impl World {
             let (group, to) = (shard(), None);
             self.cluster
                 .propose(Client::Operator, Command::Transfer { group, to, mode });
+        }
+    }
+
+    /// A switch must lose nothing, even if the old primary is gone before the poll can ask it.
+    pub(super) fn lose_released_primary(&mut self, node: &NodeName) {
+        let all_run = self.hosts.iter().all(|host| host.redis.runs(self.now_ms));
+        let is_faulty = self.weather == Weather::Switches && FAULTY_MS.contains(&self.now_ms);
+        if !all_run || !is_faulty || self.random.u8(..4) > 0 {
+            return;
+        }
+        self.count("primaries lost during a switch");
+        let until_ms = self.now_ms + 4 * TTL_MS;
+        for host in self.hosts.iter_mut().filter(|host| host.name == *node) {
+            host.redis.stopped_until_ms = until_ms;
+            if let Some(agent) = &mut host.agent {
+                agent.frozen_until_ms = until_ms;
+            }
         }
     }
 

@@ -99,7 +99,8 @@ impl World {
                 }
         );
         let is_reached = self.is_linked(at, of) && source.runs(self.now_ms);
-        let is_slow = self.random.u8(..4) > 0 || self.now_ms < own.stalled_until_ms;
+        let is_slow =
+            self.random.u8(..self.replication_ticks) > 0 || self.now_ms < own.stalled_until_ms;
         if own.follows(of) {
             let is_broken = source.run == 0
                 || source.history != own.history

@@ -1,7 +1,7 @@
 //! The set at the servers, and what the hosts get from their commits and answers.
 
 use quorate_coord::{Command, Event, Reply, State};
-use quorate_types::{ElectionPolicy, GroupName, NodeName, Phase, ShardSpec};
+use quorate_types::{ElectionPolicy, GroupName, NodeName, Phase, Report, ShardSpec};
 
 use super::agent::Directive;
 use super::{Client, HOSTS, World};
@@ -95,8 +95,18 @@ impl World {
 
     /// Sends an entry's directives, and follows who is a member and who is elected.
     fn on_committed(&mut self, committed: &Committed) {
-        if let Some(Command::Transfer { .. }) = committed.accepted() {
-            self.count("switches ordered");
+        match committed.accepted() {
+            Some(Command::Transfer { .. }) => self.count("switches ordered"),
+            Some(Command::Report { reports, .. }) => {
+                let primary = committed.before.group(&shard());
+                if let [(_, Report::Released { position: Some(_) })] = reports[..]
+                    && let Some(node) =
+                        primary.and_then(|group| group.tenure.as_ref()?.node.as_ref())
+                {
+                    self.lose_released_primary(node);
+                }
+            }
+            _ => {}
         }
         let (before, after) = (members_in(&committed.before), self.members());
         for host in &mut self.hosts {
