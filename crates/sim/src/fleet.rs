@@ -65,7 +65,7 @@ struct World {
     now_ms: u64,
     cluster: Cluster<Client>,
     hosts: Vec<Host>,
-    /// How the servers can learn of a service's failure. At least one is true.
+    /// How the servers can learn of a service's failure, other than from a step that fails.
     has_sessions: bool,
     has_health: bool,
     /// A separate process, like `quorate contend`, holds each session. It keeps the session while
@@ -102,7 +102,7 @@ fn broken(checker: &'static str, what: String) -> Verdict {
 #[must_use]
 pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
     let mut random = Rng::with_seed(seed);
-    let signs = random.u8(1..=3);
+    let signs = [0, 1, 1, 2, 2, 3, 3, 3][random.usize(..8)];
     let mut world = World {
         hosts: (0..random.usize(3..=6)).map(Host::new).collect(),
         has_sessions: signs & 1 != 0,

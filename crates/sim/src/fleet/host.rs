@@ -60,6 +60,8 @@ pub(super) struct Host {
     shows_lag: bool,
     /// Its service has restarted without data, and its health command fails until this time.
     empty_until_ms: u64,
+    /// Its health command hangs until this time, unless the service is down.
+    unchecked_until_ms: u64,
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
@@ -78,6 +80,7 @@ impl Host {
             lags_until_ms: 0,
             shows_lag: false,
             empty_until_ms: 0,
+            unchecked_until_ms: 0,
             session: None,
             agent: None,
             agent_down_until_ms: 0,
@@ -90,19 +93,23 @@ impl Host {
         self.agent.iter().any(|agent| agent.running.is_some())
     }
 
+    pub(super) fn runs_empty(&self, now_ms: u64) -> bool {
+        self.session.is_some() && self.empty_until_ms > now_ms
+    }
+
     /// Servers without a leader detect nothing, and a new leader counts each TTL anew. So the
     /// detection of a failure that was too young to be known begins again.
     pub(super) fn restart_detection(&mut self, now_ms: u64, disturbed_ms: u64) {
-        let is_young = |down: &&mut Downtime| down.known_from_ms + TICK_MS > now_ms;
+        let is_young = |down: &&mut Downtime| down.known_from_ms.saturating_add(TICK_MS) > now_ms;
         if let Some(down) = self.down.as_mut().filter(is_young) {
             down.known_from_ms = down.known_from_ms.max(disturbed_ms + DETECTION_MS);
         }
     }
 
-    /// An operator has dropped a step, so the servers have to find out about the service anew.
-    pub(super) fn forget_cause(&mut self, now_ms: u64) {
+    /// No step accounts for the service any more, so the servers have to find out about it anew.
+    pub(super) fn forget_cause(&mut self, detected_ms: u64) {
         if let Some(down) = &mut self.down {
-            down.known_from_ms = now_ms + DETECTION_MS;
+            down.known_from_ms = detected_ms;
         }
     }
 }
@@ -112,6 +119,19 @@ fn down_health() -> NodeHealth {
 }
 
 impl World {
+    fn sees_services(&self) -> bool {
+        self.has_sessions || self.has_health
+    }
+
+    /// From when the servers must know of a service that fails at this moment.
+    pub(super) fn detected_ms(&self) -> u64 {
+        if self.sees_services() {
+            self.now_ms + DETECTION_MS
+        } else {
+            u64::MAX
+        }
+    }
+
     pub(super) fn tick_host(&mut self, at: usize) -> Verdict {
         let now_ms = self.now_ms;
         if self.has_sidecars {
@@ -121,10 +141,16 @@ impl World {
         }
         if self.strikes(400) {
             let until_ms = now_ms + self.random.u64(..8_000);
-            self.stop_service(at, now_ms + DETECTION_MS, until_ms);
+            self.stop_service(at, self.detected_ms(), until_ms);
         }
         if self.has_health && self.strikes(600) {
             self.restart_empty(at);
+        }
+        let group = self.state().group(&groups()[0]);
+        let named = group.and_then(|group| group.pending.as_ref()?.to.as_ref());
+        // An order must not force a handover when no successor has data.
+        if named == Some(&self.hosts[at].name) && self.strikes(20) {
+            (0..self.hosts.len()).for_each(|host| self.restart_empty(host));
         }
         let is_lost = self.strikes(8_000);
         if is_lost || self.strikes(400) {
@@ -134,7 +160,7 @@ impl World {
         }
         if is_lost {
             self.hosts[at].is_gone = true;
-            self.stop_service(at, now_ms + DETECTION_MS, u64::MAX);
+            self.stop_service(at, self.detected_ms(), u64::MAX);
         }
         if self.hosts[at].is_gone {
             return Ok(());
@@ -160,6 +186,7 @@ impl World {
                 .propose_valid(Client::Service(at), Command::CloseSession { session });
             self.hosts[at].session = None;
             self.hosts[at].empty_until_ms = self.now_ms + self.random.u64(..4_000);
+            self.hosts[at].unchecked_until_ms = self.now_ms + self.random.u64(..2_000);
         }
     }
 
@@ -219,12 +246,12 @@ impl World {
                 self.count("followers that fail without their agent");
             }
             let until_ms = self.now_ms + self.random.u64(..8_000);
-            self.stop_service(at, self.now_ms + DETECTION_MS, until_ms);
+            self.stop_service(at, self.detected_ms(), until_ms);
         }
     }
 
-    /// Nothing forces a handover, so an empty host must not take a leader's place. Where sessions
-    /// never end, the same holds for a host that is down.
+    /// Nothing forces a handover, so no leader may be stopped for an empty host, or replaced by one.
+    /// Where sessions never end, none may be replaced by a host that is down.
     pub(super) fn check_successor(&mut self, before: &State) -> Verdict {
         let holder = |state: &State| state.group(&groups()[0])?.holder();
         let host = |session| {
@@ -232,6 +259,18 @@ impl World {
                 .iter()
                 .find(|it| it.session.map(|it| it.id) == session)
         };
+        let successor = |state: &State| {
+            let tenure = state.group(&groups()[0])?.tenure.as_ref()?;
+            Some(tenure.successor.as_ref()?.session)
+        };
+        let chosen = successor(self.state()).filter(|_| successor(before).is_none());
+        if let Some(to) = chosen
+            .and(host(chosen))
+            .filter(|to| to.runs_empty(self.now_ms))
+        {
+            let what = format!("a handover to {} begins, which is empty", to.name);
+            return broken("handovers_keep_data", what);
+        }
         let (old, new) = (holder(before), holder(self.state()));
         let (Some(from), Some(to)) = (old.and(host(old)), new.and(host(new))) else {
             return Ok(());
@@ -442,7 +481,10 @@ impl World {
             return Ok(());
         };
         let (session, running, ended) = (agent.session, agent.running.take(), agent.ended.clone());
-        if agent.offered.is_none() || self.now_ms.is_multiple_of(HEALTH_INTERVAL_MS) {
+        let is_new = agent.offered.is_none();
+        let host = &self.hosts[at];
+        let hangs = host.down.is_none() && self.now_ms < host.unchecked_until_ms;
+        if is_new || !hangs && self.now_ms.is_multiple_of(HEALTH_INTERVAL_MS) {
             self.offer(at);
         }
         self.keep_alive(Client::Agent(at), session);
@@ -545,6 +587,9 @@ impl World {
         } else if self.strikes(30) {
             StepOutcome::NeedsOperator("unknown".into())
         } else {
+            if !self.sees_services() {
+                self.hosts[at].forget_cause(u64::MAX);
+            }
             let effects = &mut self.hosts[at].effects;
             if order.undoes {
                 effects.remove(&step)

@@ -42,8 +42,11 @@ impl World {
             .groups()
             .iter()
             .any(|it| it.pending.is_some());
-        if self.has_health && !self.has_sidecars && self.strikes(300) {
-            let at = self.random.usize(..self.hosts.len());
+        // A host that has just restarted empty is the worst successor to name.
+        let empty = (self.hosts.iter()).position(|host| host.runs_empty(self.now_ms));
+        let one_in = if empty.is_some() { 10 } else { 300 };
+        if self.has_health && !self.has_sidecars && self.strikes(one_in) {
+            let at = empty.unwrap_or_else(|| self.random.usize(..self.hosts.len()));
             let transfer = Command::Transfer {
                 group: groups()[0].clone(),
                 to: Some(self.hosts[at].name.clone()),
@@ -171,8 +174,9 @@ impl World {
 
     /// The operator has dropped steps on these nodes, and accepts that they may be down.
     fn give_up(&mut self, number: OperationNumber, nodes: &[NodeName]) {
+        let detected_ms = self.detected_ms();
         for host in self.hosts.iter_mut().filter(|it| nodes.contains(&it.name)) {
-            host.forget_cause(self.now_ms);
+            host.forget_cause(detected_ms);
         }
         let ordered = self.ordered.get_mut(&number).expect("it is under way");
         ordered.excused.extend(nodes.iter().cloned());
