@@ -74,6 +74,8 @@ enum Event {
     PlannerTick,
     OperatorTick,
     AgentsTick,
+    /// The backup is restored, if there is one.
+    Restore,
 }
 
 /// How far a world is with its one restore.
@@ -178,6 +180,10 @@ impl World {
                 Event::NodeTick(node) => self.on_node_tick(node)?,
                 Event::PlannerTick => self.on_planner_tick(),
                 Event::AgentsTick => self.on_agents_tick()?,
+                Event::Restore if matches!(self.backup, Backup::Taken(_)) => {
+                    self.back_up_or_restore();
+                }
+                Event::Restore => {}
                 Event::OperatorTick if self.is_calm() => {
                     if self.on_calm_tick()? {
                         break;

@@ -90,6 +90,8 @@ pub(super) struct Faults {
     pub(super) cut_ms: u64,
     /// It cannot reach other nodes.
     pub(super) isolated_ms: u64,
+    /// Its leaders hear from it, but their writes do not arrive.
+    pub(super) lags_ms: u64,
 }
 
 pub(super) struct Node {
@@ -382,10 +384,14 @@ impl World {
                 at,
             } => {
                 self.nodes[from.0].heard_ms = self.now_ms;
+                let most = match self.nodes[from.0].faults.lags_ms > self.now_ms {
+                    true => 0,
+                    false => self.random.usize(1..40),
+                };
                 let core = self.nodes[index].process.cores.get_mut(&shard);
                 if let Some(core) = core.filter(|it| it.token().is_some()) {
                     core.note_follower(&follower, at);
-                    let (kept, entries) = core.log().after(at, self.random.usize(1..40));
+                    let (kept, entries) = core.log().after(at, most);
                     let (asked, leader) = ((follower.data, at), core.log().position());
                     let answer = Message::Entries {
                         shard,

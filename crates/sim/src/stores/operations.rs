@@ -119,7 +119,9 @@ impl World {
             let order = OperationOrder::Resume;
             self.order(Command::SteerOperation { operation, order });
         }
-        if running.len() < 2 && !self.is_calm() && self.random.u8(..40) == 0 {
+        // Steps must also meet shards that have yet to be founded.
+        let one_in = if self.now_ms < TTL_MS { 6 } else { 40 };
+        if running.len() < 2 && !self.is_calm() && self.random.u8(..one_in) == 0 {
             self.start_operation();
         }
     }

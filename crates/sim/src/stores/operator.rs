@@ -8,8 +8,9 @@ use quorate_types::{
 
 use super::log::Log;
 use super::node::Faults;
-use super::{CALM_MS, Client, Event, FAULTY_MS, TTL_MS, World, set};
+use super::{Backup, CALM_MS, Client, Event, FAULTY_MS, TTL_MS, World, set};
 use crate::checkers::{Verdict, Violation};
+use crate::cluster::Committed;
 
 /// How long an operator waits for missing nodes before accepting a loss.
 const ACCEPT_AFTER_MS: u64 = 5_000;
@@ -61,7 +62,7 @@ impl World {
     fn strike(&mut self) {
         let index = self.random.usize(..self.nodes.len());
         let until_ms = self.now_ms + self.random.u64(..4 * TTL_MS);
-        let choice = self.random.u8(..12);
+        let choice = self.random.u8(..13);
         self.trace(|| format!("FAULT {choice} of n{index} until {until_ms}"));
         let may_restore = self.restores && !self.is_restored();
         let node = &mut self.nodes[index];
@@ -84,7 +85,55 @@ impl World {
             }
             7 => node.break_stream(),
             8 | 9 if may_restore => self.back_up_or_restore(),
+            12 => {
+                let current = node.name.clone();
+                for other in self.nodes.iter_mut().filter(|other| other.name != current) {
+                    other.faults.lags_ms = until_ms;
+                }
+            }
             _ => node.faults.isolated_ms = until_ms,
+        }
+    }
+
+    /// Strikes where a change of a shard is most fragile. Random faults seldom hit these moments.
+    pub(super) fn strike_at_change(&mut self, committed: &Committed) {
+        if self.is_calm() {
+            return;
+        }
+        let (before, after) = (
+            committed.before.shard_reader(),
+            committed.after.shard_reader(),
+        );
+        let mut leaders = Vec::new();
+        for (name, _) in after.iter() {
+            let sets = before.membership(name).zip(after.membership(name));
+            if sets.is_some_and(|(was, is)| was.set != is.set) {
+                leaders.extend(after.route(name).and_then(|route| Some(route.leader?.node)));
+            }
+        }
+        // The new set may lack writes that only the old one has.
+        let has_lag = self
+            .nodes
+            .iter()
+            .any(|node| node.faults.lags_ms > self.now_ms);
+        for node in &mut self.nodes {
+            if has_lag && leaders.contains(&node.name) {
+                node.kill();
+                node.faults.down_ms = self.now_ms + 4 * TTL_MS;
+            }
+        }
+        // A restored cluster must notice a merge, even if nothing else has changed.
+        if self.restores && !self.is_restored() {
+            if let Some(Command::SteerShards {
+                order: ShardOrder::Merge { .. },
+            }) = committed.accepted()
+            {
+                self.backup = Backup::Taken(Box::new(committed.before.clone()));
+            }
+            if after.iter().count() < before.iter().count() {
+                let delay_ms = self.random.u64(..2 * TTL_MS);
+                self.after(delay_ms, Event::Restore);
+            }
         }
     }
 

@@ -75,6 +75,7 @@ impl World {
         if let Some(Command::Shards(ShardCommand::AcceptLoss { name, .. })) = committed.accepted() {
             self.on_loss_accepted(name, before)?;
         }
+        self.strike_at_change(committed);
         self.count_changes(before);
         self.check_new_sets(before)?;
         self.check_moved_slots(before)

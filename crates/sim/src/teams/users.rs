@@ -274,13 +274,18 @@ impl World {
         {
             return Command::Operations(OperationCommand::Cancel(number));
         }
-        let (arguments, on, after) = match self.random.bool() {
-            true => (
+        let (arguments, on, after) = match self.random.u8(..5) {
+            0 | 1 => (
                 vec![group.to_string()],
                 StepPlace::Leader(group),
                 StepCondition::Nothing,
             ),
-            false => (
+            2 => (
+                vec![group.to_string()],
+                StepPlace::Node(self.draw_node()),
+                StepCondition::Follows(group),
+            ),
+            _ => (
                 Vec::new(),
                 StepPlace::Node(self.draw_node()),
                 StepCondition::Drained,
