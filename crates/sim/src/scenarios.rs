@@ -40,7 +40,7 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: [Scenario; 34] = [
+pub const ALL: [Scenario; 36] = [
     backbone::UNACKNOWLEDGED_SUFFIX,
     backbone::FIRST_ROUNDS,
     backbone::QUIET_NETWORK,
@@ -48,6 +48,8 @@ pub const ALL: [Scenario; 34] = [
     backbone::FORGED_VOTES,
     backbone::STALE_EXPIRY,
     backbone::KEEP_ALIVE_AROUND_EXPIRY,
+    backbone::DEPOSED_LEADER_WAKES,
+    backbone::LARGE_ENTRIES_OVERTAKEN,
     silence::LEADER_CHANGES,
     silence::LEADERS_LOST,
     silence::MARKED_IN_SNAPSHOT,

@@ -22,8 +22,7 @@ pub(crate) enum Detector {
     Model,
     /// The tests of `quorate-storage`.
     Storage,
-    /// The replay of the released logs. Only `--replay` selects it.
-    #[serde(skip)]
+    /// The replay of the released logs.
     Replay,
 }
 

@@ -1,7 +1,8 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
 //! may have data that nobody else has. After a release at a known position, no answers are needed.
-//! From feature level 3 on, the answer of the session that released is enough at the deadline.
+//! From feature level 3 on, a group without `answers_min` passes over silent contenders only at the
+//! deadline; the answer of the session that released is then enough, too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,8 +75,7 @@ impl Polls {
                     let answered = self.answered.remove(&tenure.key).unwrap_or_default();
                     let group = state.group(&tenure.key.group);
                     let deadline = self.deadlines.remove(&tenure.key);
-                    let has_leader = state.feature_level() >= FeatureLevel(3)
-                        && deadline.is_some_and(|it| it <= entry.cluster_time)
+                    let awaits_all = state.feature_level() >= FeatureLevel(3)
                         && group.is_some_and(|it| {
                             !matches!(
                                 it.spec.policy,
@@ -83,11 +83,17 @@ impl Polls {
                                     answers_min: Some(_)
                                 }
                             )
-                        })
-                        && (self.released_by.session(&tenure.key.group_key()))
-                            .is_some_and(|id| answered.iter().any(|it| it.id == id));
+                        });
+                    let is_overdue = deadline.is_some_and(|it| it <= entry.cluster_time);
+                    let has_leader = (self.released_by.session(&tenure.key.group_key()))
+                        .is_some_and(|id| answered.iter().any(|it| it.id == id));
+                    let is_complete = has_complete_release(entry, &tenure.key);
+                    let is_excused = match awaits_all {
+                        true => is_overdue && (has_leader || is_complete),
+                        false => is_complete,
+                    };
                     if *cause == Cause::Polled
-                        && !has_leader
+                        && !is_excused
                         && let Some(needed) = needed(entry, &tenure.key, state, asked.len())
                     {
                         self.on_elected(&tenure.key, &asked, &answered, needed)?;
@@ -122,12 +128,12 @@ impl Polls {
     }
 }
 
-/// How many answers an election needs. `None` if none, or if a change of the spec hides it.
+/// How many answers an election needs. `None` if a change of the spec hides it.
 fn needed(entry: &AppliedEntry, tenure: &TenureId, state: &State, asked: usize) -> Option<usize> {
     let key = tenure.group_key();
     let changes_spec =
         |event: &Event| matches!(event, Event::GroupUpdated { group } if *group == key);
-    if entry.events.iter().any(changes_spec) || has_complete_release(entry, tenure) {
+    if entry.events.iter().any(changes_spec) {
         return None;
     }
     let group = state.group(&tenure.group)?;

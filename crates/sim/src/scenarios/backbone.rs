@@ -235,3 +235,86 @@ pub(super) const KEEP_ALIVE_AROUND_EXPIRY: Scenario = Scenario {
         ]
     },
 };
+
+/// A leader is paused and cut off, and wakes when the others have a new one. It still believes that
+/// it leads, and some nodes reach only it. It must answer neither their keep-alives nor any read.
+pub(super) const DEPOSED_LEADER_WAKES: Scenario = Scenario {
+    name: "deposed-leader-wakes",
+    rule: "1",
+    setup: || {
+        let off = Fault::OnLeader(Box::new(Fault::Shaped {
+            shape: Shape::OneOff,
+            server: 0,
+            one_way: false,
+            seed: 1,
+            breaks: false,
+            lasts: ms(3_000),
+        }));
+        let pause = Fault::OnLeader(Box::new(Fault::PauseServer {
+            server: 0,
+            lasts: ms(800),
+        }));
+        let (every, times) = (ms(4_000), 3);
+        let cuts = (0..3).flat_map(|node| {
+            let cut = Fault::CutNode {
+                node,
+                servers: (0..3).filter(|server| *server != node).collect(),
+                lasts: ms(3_900),
+            };
+            again(ms(2_000), every, times, &cut)
+        });
+        let plan = together([
+            cuts.collect(),
+            again(ms(3_000), every, times, &off),
+            again(ms(3_001), every, times, &pause),
+        ]);
+        let mut setup = peaceful(3, plan);
+        setup.ttl_ms = (1_500, 2_000);
+        setup.callers = 12;
+        setup
+    },
+    shows: |stats| {
+        vec![
+            ("leaders", stats.leaders, 40..),
+            ("reads", checked(stats, "reads_are_linearizable"), 500..),
+            (
+                "sessions judged",
+                checked(stats, "sessions_never_expire_early"),
+                20..,
+            ),
+        ]
+    },
+};
+
+/// Every entry is large, and some take longer to apply than an election. A result must be dropped
+/// if another leader has replaced its entry meanwhile, or a snapshot the state.
+pub(super) const LARGE_ENTRIES_OVERTAKEN: Scenario = Scenario {
+    name: "large-entries-overtaken",
+    rule: "1",
+    setup: || {
+        let off = Fault::OnLeader(Box::new(Fault::Shaped {
+            shape: Shape::OneOff,
+            server: 0,
+            one_way: false,
+            seed: 1,
+            breaks: true,
+            lasts: ms(700),
+        }));
+        let mut setup = peaceful(3, again(ms(3_000), ms(1_300), 8, &off));
+        setup.apply_effort_max = 0;
+        setup.apply_takes_max = ms(1_500);
+        setup.snapshot_entries = 8;
+        setup.snapshot_retain = 0;
+        setup
+    },
+    shows: |stats| {
+        vec![
+            ("leaders", stats.leaders, 60..),
+            (
+                "large entries",
+                struck(stats, "large entry applied apart"),
+                1_000..,
+            ),
+        ]
+    },
+};
