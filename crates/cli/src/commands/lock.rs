@@ -59,6 +59,10 @@ struct Held<'a> {
 
 impl LockArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        // It would wait behind every key that begins with a slash, also the servers' own.
+        if self.name.is_empty() {
+            return Err(Failure::usage("the lock's name is empty").into());
+        }
         let margins = self.margins.of(self.ttl)?;
         let kv = context.client()?.kv();
         let mut options = SessionOptions {

@@ -159,6 +159,7 @@ fn wrong_usage_is_code_2_and_does_nothing() {
     check(&["group", "create", "a\u{7}b"], "control character");
     check(&["node", "drain", "a\nb"], "control character");
     check(&["group", "create", "a", "b", "a"], "`a` is named twice");
+    check(&["lock", "", "--", "true"], "name is empty");
     check(
         &["--cacert", "/nowhere.pem", "status"],
         "read `/nowhere.pem`",
@@ -250,6 +251,14 @@ fn limits_are_refused_by_name_and_leave_nothing_behind() {
         cluster.run(&["node", "list", "-o", "json"]).ok().trim(),
         "[]"
     );
+}
+
+#[test]
+fn contend_creates_a_group_that_is_named_twice() {
+    let cluster = Cluster::single();
+    let contend = ["contend", "g", "g", "--create", "--once", "--", "true"];
+    cluster.run(&contend).ok();
+    cluster.run(&["group", "show", "g"]).ok();
 }
 
 #[test]

@@ -47,15 +47,18 @@ impl Client {
         self.change(&what, ApiClient::create_groups, request).await
     }
 
-    /// Creates the groups that do not exist yet, and leaves the others as they are.
+    /// Creates the groups that do not exist yet, and leaves the others as they are. A group that is
+    /// named twice gets its first spec.
     ///
     /// # Errors
     /// As [`create_groups`](Self::create_groups), but some of the groups may have been created.
     /// `Retry`: no server answered in time.
     pub async fn create_missing_groups(
         &self,
-        groups: Vec<(GroupName, GroupSpec)>,
+        mut groups: Vec<(GroupName, GroupSpec)>,
     ) -> Result<(), Error> {
+        let mut seen = BTreeSet::new();
+        groups.retain(|(name, _)| seen.insert(name.clone()));
         let prefix = common_prefix(groups.iter().map(|(name, _)| name.as_str()));
         for some in groups.chunks(BATCH_MAX) {
             let mut some = some.to_vec();
