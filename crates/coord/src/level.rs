@@ -15,7 +15,7 @@ use crate::reply::excerpt;
 pub const FEATURE_LEVEL_FIRST: FeatureLevel = FeatureLevel(1);
 
 /// The highest level that this release can follow.
-pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(3);
+pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(4);
 
 /// Declares [`Rule`] from rows of a name and a level.
 macro_rules! rules {
@@ -156,6 +156,9 @@ rules! {
     KeyHistory = 3,
     /// A longer retention does not make deleted audit items count as missing.
     RetentionIsRemembered = 3,
+
+    /// The cluster has a random identity, which snapshots carry.
+    ClusterIdentity = 4,
 }
 
 impl Rule {

@@ -2,6 +2,7 @@
 
 pub(crate) mod bounded;
 mod digest;
+mod level4;
 pub(crate) mod restore;
 
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::overload::Overload;
 use crate::sessions::dedup::Dedup;
 use crate::sessions::{Node, Session, SessionStore};
 use crate::shards::ShardStore;
+use crate::snapshot::level4::Level4;
 use crate::state::State;
 
 /// A stored state contradicts itself. The snapshot is corrupt: fetch another one from a peer.
@@ -47,14 +49,16 @@ pub(crate) struct Image {
     polls: PollMemories,
     overload: Arc<Overload>,
     divergences: Arc<DivergenceStore>,
+    level4: Level4,
 }
 
 impl Serialize for Image {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let has_level2 = Rule::AccessControl.holds_at(self.first.feature_level);
         let has_level3 = Rule::Planners.holds_at(self.first.feature_level);
-        let mut parts =
-            to.serialize_tuple(1 + 5 * usize::from(has_level2) + 8 * usize::from(has_level3))?;
+        let has_level4 = Rule::ClusterIdentity.holds_at(self.first.feature_level);
+        let later = 5 * usize::from(has_level2) + 8 * usize::from(has_level3);
+        let mut parts = to.serialize_tuple(1 + later + usize::from(has_level4))?;
         parts.serialize_element(&self.first)?;
         if has_level2 {
             parts.serialize_element(&self.access)?;
@@ -72,6 +76,9 @@ impl Serialize for Image {
             parts.serialize_element(&self.first.kv.level3_part())?;
             parts.serialize_element(&self.divergences)?;
             parts.serialize_element(self.record.level3_part())?;
+        }
+        if has_level4 {
+            parts.serialize_element(&self.level4)?;
         }
         parts.end()
     }
@@ -101,6 +108,7 @@ impl<'de> Deserialize<'de> for Image {
                     polls: PollMemories::default(),
                     overload: Arc::default(),
                     divergences: Arc::default(),
+                    level4: Level4::default(),
                 };
                 if Rule::AccessControl.holds_at(image.first.feature_level) {
                     image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
@@ -125,11 +133,14 @@ impl<'de> Deserialize<'de> for Image {
                     let part = parts.next_element()?.ok_or_else(|| missing(13))?;
                     Arc::make_mut(&mut image.record).load_level3_part(part);
                 }
+                if Rule::ClusterIdentity.holds_at(image.first.feature_level) {
+                    image.level4 = parts.next_element()?.ok_or_else(|| missing(14))?;
+                }
                 Ok(image)
             }
         }
 
-        from.deserialize_tuple(14, Parts)
+        from.deserialize_tuple(15, Parts)
     }
 }
 
@@ -161,6 +172,7 @@ struct FirstImage {
 
 impl From<State> for Image {
     fn from(state: State) -> Self {
+        let level4 = Level4::of(&state);
         let (session_last, sessions, nodes, dedup) = state.sessions.into_parts();
         let polls = state.groups.level3_part();
         let (group_last, groups, balance, sweep, granting_from) = state.groups.into_parts();
@@ -193,6 +205,7 @@ impl From<State> for Image {
             polls,
             overload: state.overload,
             divergences: state.divergences,
+            level4,
         }
     }
 }
@@ -233,6 +246,7 @@ impl TryFrom<Image> for State {
             divergences: image.divergences,
         };
         state.groups.load_level3_part(image.polls);
+        image.level4.load(&mut state);
         state.check_primary().map_err(ImageError)?;
         state.group_writer().rebuild();
         Arc::make_mut(&mut state.shards).rebuild_index();

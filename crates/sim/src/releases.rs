@@ -33,7 +33,7 @@ impl Setup {
             return;
         }
         if has_work || random.bool() {
-            self.older_level = FeatureLevel(FEATURE_LEVEL_MAX.0 - 1);
+            self.older_level = FeatureLevel(random.u32(2..FEATURE_LEVEL_MAX.0));
         }
         self.older = (0..self.replicas).filter(|_| random.u8(..4) > 0).collect();
         let (begin, end) = (

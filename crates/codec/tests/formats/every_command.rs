@@ -9,7 +9,7 @@ use quorate_types::{LogIndex, OperationOrder, Term};
 
 use crate::commands::envelope;
 use crate::variants::missing_variants;
-use crate::{golden_folder, golden_text, hex, level2, level3, unhex};
+use crate::{golden_folder, golden_text, hex, level2, level3, level4, unhex};
 
 fn check_golden(file: &str, commands: Vec<Command>) {
     let entry = |command| Entry {
@@ -56,6 +56,11 @@ fn commands_of_level_2_are_written_and_read_as_ever() {
 #[test]
 fn commands_of_level_3_are_written_and_read_as_ever() {
     check_golden("commands_v6.txt", level3::commands());
+}
+
+#[test]
+fn commands_of_level_4_are_written_and_read_as_ever() {
+    check_golden("commands_v7.txt", level4::commands());
 }
 
 #[test]

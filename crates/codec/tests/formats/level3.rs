@@ -322,7 +322,7 @@ fn add_replica_set(state: &mut State, session: SessionKey) {
     );
 }
 
-fn apply(state: &mut State, command: Command) -> Outcome {
+pub(crate) fn apply(state: &mut State, command: Command) -> Outcome {
     let (last, term) = state.applied();
     let request = match command {
         Command::Shards(_) | Command::Operations(_) => RequestKey::Internal,
@@ -341,7 +341,7 @@ fn apply(state: &mut State, command: Command) -> Outcome {
 
 /// A state with a loading replica, requests for placement, a paused operation with a step under
 /// way, audit items, a replica set and a remembered refusal.
-fn state() -> State {
+pub(crate) fn state() -> State {
     let mut state = states::state();
     let session = state.sessions().iter().next().unwrap().key;
     apply(&mut state, RAISE).unwrap();

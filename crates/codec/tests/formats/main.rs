@@ -9,6 +9,7 @@ mod commands;
 mod every_command;
 mod level2;
 mod level3;
+mod level4;
 mod messages;
 mod states;
 mod values;
@@ -404,7 +405,7 @@ fn changes_of_roles_are_written_and_read_as_ever() {
 /// format.
 #[test]
 fn a_raise_beyond_what_this_release_can_follow_is_refused() {
-    let level = FeatureLevel(4);
+    let level = FeatureLevel(5);
     let raise = entries_of(vec![Command::RaiseFeatureLevel { level }]).pop();
     let mut bytes = encode_entry(&raise.unwrap());
     for found in [bytes[0], 5] {
@@ -413,8 +414,8 @@ fn a_raise_beyond_what_this_release_can_follow_is_refused() {
             decode_entry(&bytes).unwrap_err(),
             CodecError::Version {
                 what: "log entry",
-                found: 7,
-                supported: 6
+                found: 8,
+                supported: 7
             }
         );
     }
@@ -455,13 +456,13 @@ fn a_newer_format_says_so() {
         }
     );
     let mut bytes = encode_entry(&entries()[0]);
-    bytes[0] = 7;
+    bytes[0] = 8;
     assert_eq!(
         decode_entry(&bytes).unwrap_err(),
         CodecError::Version {
             what: "log entry",
-            found: 7,
-            supported: 6
+            found: 8,
+            supported: 7
         }
     );
 }

@@ -6,7 +6,7 @@ use quorate_wire::api::{ApiErrorKind, CreateShards};
 use crate::support::*;
 
 const ONE: FeatureLevel = FeatureLevel(1);
-const NEWEST: FeatureLevel = FeatureLevel(3);
+const NEWEST: FeatureLevel = quorate_coord::FEATURE_LEVEL_MAX;
 
 async fn reached(cluster: &Cluster, level: FeatureLevel) {
     eventually("the level everywhere", || {

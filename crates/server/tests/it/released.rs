@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 use quorate_server::config::parse_initial_cluster;
-use quorate_types::{FeatureLevel, NodeAdmission, NodeName, Phase};
+use quorate_types::{NodeAdmission, NodeName, Phase};
 use quorate_wire::etcd::etcdserverpb as pb;
 
 use crate::auth::User;
@@ -104,9 +104,9 @@ async fn a_data_directory_of_the_first_release_is_opened_whole_and_gone_on_from(
 
         // The only server of a cluster raises the level at once. After that, both releases have
         // written to the log.
-        eventually("feature level 3", || {
+        eventually("the newest feature level", || {
             let level = cluster.server(0).state().feature_level();
-            (level == FeatureLevel(3)).then_some(())
+            (level == quorate_coord::FEATURE_LEVEL_MAX).then_some(())
         })
         .await;
         if round == 0 {
