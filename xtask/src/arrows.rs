@@ -22,6 +22,7 @@ const TABLE: &[Row] = &[
     row("text", &["types"]),
     row("times", &[]),
     row("heap", &[]),
+    row("lifeline", &[]),
     row("keys", &["types"]),
     row("record", &["types", "text", "keys"]),
     row("consensus", &["types"]),
@@ -53,7 +54,10 @@ const TABLE: &[Row] = &[
     row("client", &["types", "wire", "merge"]),
     row("failover", &["types"]),
     row("fence", &[]),
-    row("agent", &["text", "times", "wire", "client", "failover"]),
+    row(
+        "agent",
+        &["text", "times", "wire", "client", "failover", "lifeline"],
+    ),
     row("store", &["client"]),
     row("kit", &[]),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.

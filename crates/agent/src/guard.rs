@@ -4,17 +4,18 @@
 //! The guard reads deadlines from standard input (`lease.rs`), and acts on them by itself. The end
 //! of input means that the wrapper is gone, and stops COMMAND.
 //!
-//! Standard input is a socket. A guard that had to stop COMMAND answers `stopped` there before it
-//! exits: the wrapper cannot know otherwise, since the guard also acts while the wrapper is paused.
-//!
 //! A guard that wakes from a freeze together with COMMAND would be too late. So it is two
-//! processes. The inner one keeps the deadlines, and has the kernel kill it at the last; COMMAND
-//! dies with it. The outer one is the sub-reaper, and then kills COMMAND's descendants.
+//! processes. The inner one keeps the deadlines, and has the kernel kill it at the last. However it
+//! dies, the kernel kills COMMAND's process group with it. The outer one is the sub-reaper, and
+//! then kills the descendants that left the group. If it is killed or frozen, the wrapper does.
+//!
+//! Standard input is a socket, which only the inner process keeps open. If COMMAND exits by itself,
+//! it answers with the exit code there. Without an answer, COMMAND was stopped: the wrapper cannot
+//! know that otherwise, since the guard also acts while the wrapper is paused.
 
-use std::io::Read;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -22,9 +23,12 @@ use nix::sys::signal::{SigEvent, SigevNotify};
 use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use quorate_client::{Time, boot_time};
+use quorate_lifeline::Lifeline;
 use rustix::event::{PollFd, PollFlags, poll};
-use rustix::process::{PidfdFlags, Signal, kill_process_group, pidfd_open};
+use rustix::process::{PidfdFlags, Signal, kill_process, kill_process_group, pidfd_open};
 use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
+use tokio::io::AsyncReadExt;
+use tokio::time::{Instant, timeout_at};
 
 pub use crate::lease::Line;
 use crate::lease::{Deadlines, Due, arm, read_lines};
@@ -49,8 +53,12 @@ impl Margins {
     }
 }
 
-/// The guard's answer if it had to stop COMMAND.
-const STOPPED: &[u8] = b"stopped\n";
+/// The answer of a guard that cannot work. Without one, COMMAND would be started again and again.
+const FAILED: u8 = 1;
+/// COMMAND's descendants inherit this variable, by which the wrapper finds them without a guard.
+const MARK: &str = "QUORATE_GUARD_ID";
+/// How long the outer process may take to clean up, before the wrapper does it.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts COMMAND behind a guard. The `Line` sends deadlines to the guard.
 pub fn start(
@@ -65,16 +73,25 @@ pub fn start(
     let answer = line
         .try_clone()
         .context("connect to the guard of COMMAND")?;
+    let answer = tokio::net::UnixStream::from_std(answer).context("listen to the guard")?;
+    let id = format!("{}-{}", std::process::id(), boot_time().0);
     let mut guard = process::this_program();
     add_arguments(guard.arg("__guard"), command, term_at, kill_at);
     let guard = tokio::process::Command::from(guard)
         .envs(environment)
+        .env(MARK, &id)
         .stdin(Stdio::from(OwnedFd::from(input)))
         // Ctrl-C is for this process only, which then stops COMMAND.
         .process_group(0)
         .spawn()
         .context("start the guard of COMMAND")?;
-    Ok((Line::new(line, term_at), Guarded { guard, answer }))
+    let guarded = Guarded {
+        guard,
+        id,
+        answer,
+        end: None,
+    };
+    Ok((Line::new(line, term_at), guarded))
 }
 
 fn add_arguments(guard: &mut Command, command: &[String], term_at: Time, kill_at: Time) {
@@ -88,7 +105,11 @@ fn add_arguments(guard: &mut Command, command: &[String], term_at: Time, kill_at
 #[derive(Debug)]
 pub struct Guarded {
     guard: tokio::process::Child,
-    answer: UnixStream,
+    /// The value of [`MARK`].
+    id: String,
+    answer: tokio::net::UnixStream,
+    /// Known once the inner process has ended, with the deadline for the outer one.
+    end: Option<(End, Instant)>,
 }
 
 /// How COMMAND ended.
@@ -103,15 +124,27 @@ pub enum End {
 impl Guarded {
     /// Waits until COMMAND and all its descendants are gone. Safe to cancel and call again.
     pub async fn end(&mut self) -> Result<End, ProcessError> {
-        let waited = self.guard.wait().await;
-        let status = waited.context("wait for the guard of COMMAND")?;
-        let mut answer = [0; STOPPED.len()];
-        // The guard answers before it exits, so there is nothing to wait for.
-        let read = self.answer.read(&mut answer).unwrap_or(0);
-        Ok(match &answer[..read] {
-            STOPPED => End::Stopped,
-            _ => End::ByItself(process::shell_code(status)),
-        })
+        let (end, cleanup_due) = if let Some(known) = self.end {
+            known
+        } else {
+            let answer = self.answer.read_u8().await;
+            let end = answer.map_or(End::Stopped, End::ByItself);
+            if let Some(id) = self.guard.id() {
+                // A stopped guard would clean nothing up.
+                let _ = kill_process(process::pid(id), Signal::CONT);
+            }
+            *self.end.insert((end, Instant::now() + CLEANUP_TIMEOUT))
+        };
+        let has_cleaned_up = match timeout_at(cleanup_due, self.guard.wait()).await {
+            Ok(waited) => (waited.context("wait for the guard of COMMAND")?.code()).is_some(),
+            Err(_) => false,
+        };
+        if !has_cleaned_up {
+            let variable = format!("{MARK}={}", self.id);
+            let killed = tokio::task::spawn_blocking(move || process::kill_all_with(&variable));
+            killed.await.context("kill what COMMAND started")?;
+        }
+        Ok(end)
     }
 }
 
@@ -139,13 +172,23 @@ impl Fuse {
     }
 }
 
-fn answer_stopped() {
+/// Tells the wrapper that COMMAND has exited by itself.
+fn answer(code: u8) {
     // Fails if the wrapper is gone, which does not matter.
-    let _ = rustix::io::write(std::io::stdin(), STOPPED);
+    let _ = rustix::io::write(std::io::stdin(), &[code]);
 }
 
 /// The outer process of the guard. Runs until COMMAND has ended; returns its exit code.
 pub fn run(command: &[String], term_at: Time, kill_at: Time) -> Result<u8, ProcessError> {
+    let status = start_inner(command, term_at, kill_at)
+        .inspect_err(|_| answer(FAILED))
+        .and_then(|mut inner| inner.wait().context("wait for the guard of COMMAND"));
+    process::kill_descendants();
+    Ok(process::shell_code(status?))
+}
+
+fn start_inner(command: &[String], term_at: Time, kill_at: Time) -> Result<Child, ProcessError> {
+    process::block_stop_signals()?;
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
         .context("become the sub-reaper of COMMAND")?;
     let mut inner = process::dying_with_us();
@@ -155,18 +198,25 @@ pub fn run(command: &[String], term_at: Time, kill_at: Time) -> Result<u8, Proce
         term_at,
         kill_at,
     );
-    let status = inner.status().context("run the guard of COMMAND");
-    process::kill_descendants();
-    let status = status?;
-    if status.signal().is_some() {
-        answer_stopped();
-    }
-    Ok(process::shell_code(status))
+    let null = std::fs::File::open("/dev/null").context("open /dev/null")?;
+    let inner = inner.spawn().context("run the guard of COMMAND")?;
+    // So the wrapper notices the end of the inner process, even while this one is frozen.
+    rustix::stdio::dup2_stdin(null).context("close standard input")?;
+    Ok(inner)
 }
 
 /// The inner process of the guard.
 pub fn run_inner(command: &[String], term_at: Time, kill_at: Time) -> Result<u8, ProcessError> {
-    let fuse = Fuse::new(kill_at)?;
+    let mut deadlines = Deadlines::new(term_at, kill_at);
+    let code = process::block_stop_signals().and_then(|()| run_command(command, &mut deadlines));
+    if !deadlines.asked_to_stop {
+        answer(*code.as_ref().unwrap_or(&FAILED));
+    }
+    code
+}
+
+fn run_command(command: &[String], deadlines: &mut Deadlines) -> Result<u8, ProcessError> {
+    let fuse = Fuse::new(deadlines.kill_at)?;
     let mut child = process::dying_with_us()
         .arg("__exec")
         .arg("--")
@@ -175,17 +225,14 @@ pub fn run_inner(command: &[String], term_at: Time, kill_at: Time) -> Result<u8,
         .process_group(0)
         .spawn()
         .context("start COMMAND")?;
-    let mut deadlines = Deadlines::new(term_at, kill_at);
-    let watched = watch(&mut child, &mut deadlines, fuse);
+    let lifeline = Lifeline::new(child.id()).context("tie COMMAND to its guard");
+    let watched = lifeline.and_then(|_lifeline| watch(&mut child, deadlines, fuse));
     if watched.is_err() {
         // COMMAND must not run without deadlines.
         let _ = kill_process_group(process::pid(child.id()), Signal::KILL);
     }
     let status = child.wait().context("wait for COMMAND");
     watched?;
-    if deadlines.asked_to_stop {
-        answer_stopped();
-    }
     Ok(process::shell_code(status?))
 }
 

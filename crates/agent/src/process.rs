@@ -7,6 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
 use std::{fs, io};
 
+use nix::sys::signal::SigSet;
 use rustix::process::{Pid, Signal};
 
 /// The place of the number of threads in `/proc/PID/stat`, counted from the state.
@@ -86,10 +87,24 @@ pub fn die_with(parent: u32) -> Result<(), ProcessError> {
     Ok(())
 }
 
+fn stop_signals() -> SigSet {
+    use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGTERM};
+    SigSet::from_iter([SIGHUP, SIGINT, SIGTERM])
+}
+
+/// Ignores requests to stop, which a service manager sends to all processes of a unit. Call it
+/// before threads exist. A child gets them again in [`become_command`].
+pub(crate) fn block_stop_signals() -> Result<(), ProcessError> {
+    stop_signals().thread_block().context("block signals")
+}
+
 /// Replaces this process with `command`. The process id stays, and with it the death signal.
 /// With `detaches`, it first begins a session of its own.
 pub fn become_command(command: &[String], detaches: bool) -> ProcessError {
     if detaches && let Err(error) = rustix::process::setsid().context("begin a session") {
+        return error;
+    }
+    if let Err(error) = stop_signals().thread_unblock().context("unblock signals") {
         return error;
     }
     let [program, arguments @ ..] = command else {
@@ -161,6 +176,19 @@ pub(crate) fn signal_all(processes: &[Pid], signal: Signal) -> bool {
         .iter()
         .filter(|it| rustix::process::kill_process(**it, signal).is_ok());
     reached.count() > 0
+}
+
+/// Kills all processes that have a variable, given as `NAME=value`, and waits until they are gone.
+pub(crate) fn kill_all_with(variable: &str) {
+    // The limit is for fork bombs, and for processes that hang in the kernel.
+    for _ in 0..1_000 {
+        let mut left = processes(|_| true);
+        left.retain(|process| has_variable(*process, variable));
+        if !signal_all(&left, Signal::KILL) {
+            return;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
 }
 
 /// Kills and reaps all descendants. This process must be their sub-reaper: it then inherits

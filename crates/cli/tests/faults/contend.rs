@@ -1,5 +1,7 @@
 //! `quorate contend`: COMMAND runs only while its group is led, and never outlives the lease.
 
+mod guard;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
