@@ -6,6 +6,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
+mod aside;
 mod bench;
 mod certificate;
 mod clock;

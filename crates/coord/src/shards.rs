@@ -14,6 +14,7 @@ pub(crate) mod health;
 mod hosts;
 mod index;
 mod level2;
+mod losses;
 mod orders;
 mod placement;
 mod planner;

@@ -14,6 +14,7 @@ use super::fanout;
 use super::groups::{Nodes, idle_nodes};
 use super::load::{self, Settings, connect};
 use super::outcome::Outcome;
+use crate::aside::Kind;
 use crate::context::Context;
 use crate::demo::cluster::{Cluster, SERVERS};
 use crate::flags::duration;
@@ -99,6 +100,7 @@ const WRITES: Case = Case {
 
 impl GrowthArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        Kind::Picture.check_replaceable(&self.picture)?;
         let mut points = Vec::new();
         let is_asked = |it: &Dimension| self.dimensions.is_empty() || self.dimensions.contains(it);
         for dimension in Dimension::ALL.into_iter().filter(is_asked) {

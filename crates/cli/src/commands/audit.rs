@@ -8,7 +8,7 @@ mod query;
 mod verify;
 mod witness;
 
-pub(super) use export::{check_no_evidence, export_rescued};
+pub(super) use export::export_rescued;
 pub(super) use keys::{encode_history, fetch_history};
 pub(super) use query::about_group;
 pub(super) use quorate_server::audit_lines::Line;

@@ -14,8 +14,8 @@ use quorate_types::LogIndex;
 use serde::Serialize;
 use tokio::net::TcpStream;
 
+use crate::aside::{Aside, Kind};
 use crate::commands::moves::human;
-use crate::commands::snapshot::Aside;
 use crate::commands::status::ask_at;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
@@ -76,7 +76,7 @@ impl RecoverArgs {
                     .into());
             }
             refuse_where_any_answers(context, &rescued, self.force).await?;
-            Aside::write(out, &rescued.pack()?)?;
+            Aside::write(out, Kind::Snapshot, &rescued.pack()?)?;
             if let Some(log) = &rescued.audit_log {
                 output::note(match super::audit::export_rescued(log, &log_path) {
                     Ok(extent) => format!(

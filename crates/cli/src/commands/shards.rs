@@ -64,7 +64,8 @@ enum Verb {
         #[command(flatten)]
         careful: Careful,
     },
-    /// Even out what the nodes host, however small the difference.
+    /// Even out what the nodes host, however small the difference. After a restore, also delete the
+    /// spare copies; `--dry-run` lists them.
     Rebalance {
         /// The set.
         set: String,
@@ -239,6 +240,16 @@ async fn change(context: &Context, args: &ChangeArgs) -> anyhow::Result<u8> {
             format!("that could change for how many replicas the clients of {set} must wait");
         return Err(Failure::usage(message)
             .with_hint("`quorate redis add` and `remove` keep that number; to change it, give `--freshest` the number of replicas minus W")
+            .into());
+    }
+    if args.placing.freshest.is_none() && spec.replicas > 1 && spec.acks() == 0 && before.acks() > 0
+    {
+        let message = format!(
+            "with {} replicas, the `--freshest` of {set} gives W = 0: an acknowledged write would have one copy",
+            spec.replicas
+        );
+        return Err(Failure::usage(message)
+            .with_hint("give `--freshest` too: the number of replicas minus W, or 0 for a majority")
             .into());
     }
     if let Some(label) = &spec.spread

@@ -1,7 +1,6 @@
 //! `quorate snapshot`: saves the state to a file, and starts a new cluster from it.
 
 use std::io::Write;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -12,6 +11,7 @@ use quorate_types::ClusterEpoch;
 use serde::Serialize;
 
 use super::server::ServerArgs;
+use crate::aside::{Aside, Kind};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::duration;
@@ -42,7 +42,7 @@ pub(crate) struct SnapshotArgs {
 enum Verb {
     /// Save the cluster's state, from one of its servers.
     Save {
-        /// File to write.
+        /// File to write. It replaces only another snapshot, or an empty file.
         file: PathBuf,
     },
     /// Check a snapshot, and show what it contains.
@@ -149,98 +149,11 @@ struct Kept<'a> {
     kv_revision: u64,
 }
 
-/// A file that gets its name once it is complete. Dropped before, it is deleted.
-pub(super) struct Aside {
-    /// The temporary and the final name; `None` for a pipe or a device, which is written directly.
-    names: Option<(PathBuf, PathBuf)>,
-    pub(super) out: std::fs::File,
-}
-
-impl Aside {
-    pub(super) fn create(file: &Path) -> std::io::Result<Self> {
-        let found = std::fs::metadata(file);
-        if found
-            .as_ref()
-            .is_ok_and(|found| !found.is_file() && !found.is_dir())
-        {
-            let out = std::fs::File::options().write(true).open(file)?;
-            return Ok(Self { names: None, out });
-        }
-        // Replace the target of a symbolic link, not the link.
-        let file = match found {
-            Err(_) if !file.is_symlink() => file.to_owned(),
-            _ => std::fs::canonicalize(file)?,
-        };
-        let mut aside = file.as_os_str().to_owned();
-        aside.push(".part");
-        let aside = PathBuf::from(aside);
-        let out = create_locked(&aside)?;
-        Ok(Self {
-            names: Some((aside, file)),
-            out,
-        })
-    }
-
-    /// Writes a whole file.
-    pub(super) fn write(file: &Path, bytes: &[u8]) -> Result<(), Failure> {
-        let written = Self::create(file).and_then(|mut aside| {
-            aside.out.write_all(bytes)?;
-            aside.keep()
-        });
-        written.map_err(|error| Failure::unwritable(file, error))
-    }
-
-    /// Whether this is a regular file, not a pipe or a device.
-    pub(super) fn is_file(&self) -> bool {
-        self.names.is_some()
-    }
-
-    /// Syncs the file and gives it its final name.
-    pub(super) fn keep(mut self) -> std::io::Result<()> {
-        let Some((aside, file)) = &self.names else {
-            return Ok(());
-        };
-        quorate_wire::rename_durably(&self.out, aside, file)?;
-        self.names = None;
-        Ok(())
-    }
-}
-
-/// Creates or empties a file, unless another process is writing it.
-fn create_locked(path: &Path) -> std::io::Result<std::fs::File> {
-    let mut options = std::fs::File::options();
-    let out = options
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path)?;
-    // Some file systems have no locks.
-    let is_locked = matches!(out.try_lock(), Err(std::fs::TryLockError::WouldBlock));
-    // Another process may have renamed the file between our open and our lock.
-    let own = out.metadata()?.ino();
-    if is_locked || !std::fs::metadata(path).is_ok_and(|it| it.ino() == own) {
-        return Err(std::io::Error::other(
-            "another command is writing it; wait for that, or choose another name",
-        ));
-    }
-    out.set_len(0).map(|()| out)
-}
-
-impl Drop for Aside {
-    fn drop(&mut self) {
-        if let Some((aside, _)) = &self.names {
-            // Best effort: a leftover file does no harm.
-            let _ = std::fs::remove_file(aside);
-        }
-    }
-}
-
 /// Writes the state to the file as it arrives, because it may be larger than this machine's memory.
 async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
     let shown = file.display();
-    super::audit::check_no_evidence(file)?;
+    let mut aside = Aside::create(file, Kind::Snapshot)?;
     let mut stream = context.client()?.kv().snapshot().await?;
-    let mut aside = Aside::create(file).map_err(|error| Failure::unwritable(file, error))?;
     let mut check = BackupCheck::default();
     let (mut bytes, mut kv_revision) = (0_u64, 0);
     let mut told = Instant::now();
@@ -378,22 +291,5 @@ impl RestoreArgs {
             restored.waits
         );
         context.done(&done, &sentence)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_second_writer_is_refused_and_harms_nothing() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("backup");
-        let mut first = Aside::create(&file).unwrap();
-        first.out.write_all(b"whole").unwrap();
-        assert!(Aside::create(&file).is_err());
-        first.keep().unwrap();
-        drop(Aside::create(&file).unwrap());
-        assert_eq!(std::fs::read(&file).unwrap(), b"whole");
     }
 }

@@ -97,6 +97,11 @@ fn what_cannot_be_done_with_a_shard_is_said() {
     refused("show store/0009", 3, "there is no shard `store/0009`");
     refused("rebalance other", 3, "there are no shards \"other\"");
     refused("create store --count 4", 4, "already exists");
+    store
+        .shards("create fresh --count 1 --replicas 3 --freshest 2")
+        .ok();
+    refused("change fresh --replicas 2", 2, "gives W = 0");
+    store.shards("change fresh --replicas 2 --freshest 1").ok();
     refused("create other --count 0", 2, "allowed: 1 to 10000");
     let group = store.cluster.run(&["group", "delete", "store/0001"]);
     group.fails(4, "store/0001");

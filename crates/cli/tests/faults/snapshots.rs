@@ -221,7 +221,13 @@ fn what_is_no_snapshot_or_is_damaged_is_refused() {
     run(quorate().args(["snapshot", "status", shown])).fails(2, "this is not a backup");
     run(quorate().args(["snapshot", "status", "/nowhere"])).fails(2, "/nowhere");
     let cluster = Cluster::single();
-    cluster.run(&["snapshot", "save", shown]).ok();
+    let refused = cluster.run(&["snapshot", "save", shown]);
+    refused.fails(4, "something other than a snapshot");
+    assert_eq!(std::fs::read(&path).unwrap(), b"no snapshot");
+    std::fs::remove_file(&path).unwrap();
+    for _ in 0..2 {
+        cluster.run(&["snapshot", "save", shown]).ok();
+    }
     let mut bytes = std::fs::read(&path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -259,7 +265,7 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     };
     // A symbolic link stays a link.
     std::fs::create_dir(at("elsewhere")).unwrap();
-    std::fs::write(at("elsewhere/saved"), "old").unwrap();
+    std::fs::write(at("elsewhere/saved"), "").unwrap();
     symlink(at("elsewhere/saved"), at("link")).unwrap();
     save("link").ok();
     assert!(at("link").is_symlink());

@@ -19,6 +19,8 @@ pub struct ShardPreview {
     pub moves: Vec<ShardMove>,
     /// What else would come of it, for people.
     pub effect: Option<String>,
+    /// The copies that it would delete beside those that move, and the safety that it would give up.
+    pub losses: Vec<String>,
 }
 
 impl ShardStore {
@@ -170,10 +172,10 @@ impl ShardReader<'_> {
     /// # Errors
     /// Those of the order.
     pub fn preview_shards(&self, order: &ShardOrder) -> Result<ShardPreview, Rejection> {
-        let mut ordered = ShardTrial::new(*self);
+        let (mut ordered, mut events) = (ShardTrial::new(*self), Vec::new());
         ordered
             .writer()
-            .steer_shards(&mut Context::new(&mut Vec::new()), order)?;
+            .steer_shards(&mut Context::new(&mut events), order)?;
         let ordered = ordered.reader();
         let placed = ordered.place_ordered_sets();
         let twin = placed.reader();
@@ -195,7 +197,12 @@ impl ShardReader<'_> {
             }
         }
         let effect = self.effect(&twin, order);
-        Ok(ShardPreview { moves, effect })
+        let losses = self.losses(order, &events);
+        Ok(ShardPreview {
+            moves,
+            effect,
+            losses,
+        })
     }
 
     fn effect(&self, twin: &ShardReader<'_>, order: &ShardOrder) -> Option<String> {

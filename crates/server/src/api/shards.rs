@@ -194,13 +194,14 @@ impl ApiState {
         preview
             .moves
             .retain(|it| may_view(state, &caller.principal, it.shard.as_str()));
+        let effects: Vec<_> = preview.effect.into_iter().chain(preview.losses).collect();
         Ok(ShardList {
             revision: state.revision(),
             sets,
             hosts,
             shards,
             moves: preview.moves,
-            effect: preview.effect,
+            effect: (!effects.is_empty()).then(|| effects.join("; ")),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Writes the audit log, or one item with its proof, to a file: a head, and a line for each item.
 
-use std::io::{BufWriter, Read, Write};
+use std::io::{BufWriter, Write};
 use std::path::Path;
 
 use anyhow::Context as _;
@@ -16,7 +16,7 @@ use super::keys::{encode_history, fetch_history, parse_checkpoint};
 use super::query::{read_range, summary};
 use super::verify::check_root;
 use super::witness::continuation;
-use crate::commands::snapshot::Aside;
+use crate::aside::{Aside, Kind, irreplaceable};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::{input, output};
@@ -82,7 +82,7 @@ fn unwritable(path: &Path) -> impl Fn(std::io::Error) -> anyhow::Error {
 
 impl<'a> Export<'a> {
     fn begin(path: &'a Path, head: &Head) -> anyhow::Result<Self> {
-        let aside = Aside::create(path).map_err(unwritable(path))?;
+        let aside = Aside::create(path, Kind::AuditExport)?;
         let mut export = Self {
             path,
             out: BufWriter::new(aside.out.try_clone()?),
@@ -150,27 +150,7 @@ fn saved_head(path: &Path) -> anyhow::Result<Option<Head>> {
     let lines = input::read_lines(path).into_iter().flatten();
     let first = lines.map_while(Result::ok).find(|it| !it.trim().is_empty());
     let head = first.and_then(|it| serde_json::from_str(&it).ok());
-    (head.map(Some)).ok_or_else(|| irreplaceable(path, "something other than an export"))
-}
-
-fn irreplaceable(path: &Path, has: &str) -> anyhow::Error {
-    let message = format!("`{}` has {has}, and may be the only copy", path.display());
-    let hint = "name another file, or move that one away";
-    Failure::new(Code::Conflict, message).with_hint(hint).into()
-}
-
-/// Refuses to replace an export, a proof, a key file or a witness's checkpoint.
-pub(crate) fn check_no_evidence(path: &Path) -> anyhow::Result<()> {
-    let mut start = Vec::new();
-    if let Some(Ok(file)) = path.is_file().then(|| std::fs::File::open(path)) {
-        file.take(64).read_to_end(&mut start)?;
-    }
-    let start = String::from_utf8_lossy(&start);
-    let start = quorate_wire::strip_bom(&*start).trim_start();
-    match start.starts_with('{') || start.starts_with("quorate/") {
-        true => Err(irreplaceable(path, "text such as an audit export or keys")),
-        false => Ok(()),
-    }
+    (head.map(Some)).ok_or_else(|| irreplaceable(path, "something other than an export").into())
 }
 
 /// Refuses to replace an export of another log, or one that has items before number `from`.
@@ -183,10 +163,10 @@ async fn check_replaceable(client: &Client, path: &Path, from: u64) -> anyhow::R
     let (_, is_continued) = continuation(client, Some(&old)).await.with_context(doing)?;
     if !is_continued {
         let has = "another audit log, such as the one before a restore";
-        return Err(irreplaceable(path, has));
+        return Err(irreplaceable(path, has).into());
     }
     match head.earlier.map_or(0, |it| it.0) < from {
-        true => Err(irreplaceable(path, &format!("items before number {from}"))),
+        true => Err(irreplaceable(path, &format!("items before number {from}")).into()),
         false => Ok(()),
     }
 }
@@ -231,7 +211,7 @@ pub(crate) fn export_rescued(log: &RescuedLog, path: &Path) -> anyhow::Result<St
 
 pub(super) async fn prove(context: &Context, number: u64, path: &Path) -> anyhow::Result<u8> {
     if saved_head(path)?.is_some_and(|it| it.proof.is_none()) {
-        return Err(irreplaceable(path, "an export"));
+        return Err(irreplaceable(path, "an export").into());
     }
     let client = context.client()?;
     check_replaceable(&client, path, 0).await?;

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::keys::{Trust, fetch_history, parse_checkpoint};
 use super::query::summary;
-use crate::commands::snapshot::Aside;
+use crate::aside::{Aside, Kind};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::input;
@@ -144,7 +144,7 @@ impl Witness<'_> {
             .as_ref()
             .is_none_or(|seen| checkpoint.size > seen.size)
         {
-            Aside::write(self.file, note.as_bytes())?;
+            Aside::write(self.file, Kind::Checkpoint, note.as_bytes())?;
             self.seen = Some(checkpoint);
         }
         Ok(())

@@ -13,7 +13,7 @@ use crate::context::{Context, group_name};
 use crate::exit::Failure;
 use crate::flags::Careful;
 use crate::input::read_text;
-use crate::output;
+use crate::output::{self, Format};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ApplyArgs {
@@ -30,6 +30,8 @@ struct Plan {
     create: Vec<GroupName>,
     update: Vec<GroupName>,
     unchanged: usize,
+    /// For each updated group. A field that the file leaves out goes back to its default.
+    changes: BTreeMap<GroupName, Vec<String>>,
 }
 
 impl ApplyArgs {
@@ -54,10 +56,16 @@ impl ApplyArgs {
                     create.push((name, spec));
                 }
                 Some((before, _)) if *before == spec => plan.unchanged += 1,
-                Some((_, revision)) => {
+                Some((before, revision)) => {
+                    plan.changes.insert(name.clone(), changes(before, &spec)?);
                     plan.update.push(name.clone());
                     update.push((name, spec, *revision));
                 }
+            }
+        }
+        if context.format() == Format::Table {
+            for (name, changes) in &plan.changes {
+                output::note(format!("{name}: {}", changes.join(", ")));
             }
         }
         if !self.careful.dry_run && !update.is_empty() {
@@ -103,6 +111,15 @@ impl ApplyArgs {
             Failure::unreadable(file, message).with_hint(hint).into()
         })
     }
+}
+
+/// The fields that differ, each with its old and its new value.
+fn changes(before: &GroupSpec, after: &GroupSpec) -> serde_json::Result<Vec<String>> {
+    let before: Map<String, Value> = serde_json::from_value(serde_json::to_value(before)?)?;
+    let after = serde_json::to_value(after)?;
+    let changed = before.iter().filter(|(field, old)| after[field] != **old);
+    let shown = changed.map(|(field, old)| format!("{field}: {old} -> {}", after[field]));
+    Ok(shown.collect())
 }
 
 /// The longest common prefix of the names, which limits what is read for the comparison.

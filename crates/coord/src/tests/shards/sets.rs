@@ -1,5 +1,6 @@
 //! Replica sets, among nodes that do at once what their assignments say.
 
+mod losses;
 mod operations;
 
 use quorate_types::{
@@ -567,6 +568,11 @@ fn node_that_missed_a_merge_keeps_its_copy_until_a_rebalance_of_a_served_set() {
         stores.join(name, stored);
         assert_eq!(stores.run(8), 0);
         stores.world.plans = false;
+        let losses = stores.losses(&ShardOrder::Rebalance { set: group("s") });
+        assert_eq!(
+            losses.contains(&format!("{UPPER} on {name}")),
+            !are_others_lost
+        );
         stores.steer(ShardOrder::Rebalance { set: group("s") });
         let (back, deletion) = (stores.sessions[name], ReplicaDirective::Delete(upper));
         let is_ordered = stores.world.events.iter().any(|event| {
