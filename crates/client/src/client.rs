@@ -127,6 +127,7 @@ struct Inner {
     servers: Vec<Endpoint>,
     /// The server that answered last: the next call starts there.
     preferred: AtomicUsize,
+    seen_time: quorate_wire::SeenTime,
     options: ClientOptions,
 }
 
@@ -177,6 +178,7 @@ impl Client {
             inner: Arc::new(Inner {
                 servers,
                 preferred,
+                seen_time: quorate_wire::SeenTime::default(),
                 options,
             }),
             login: None,
@@ -476,6 +478,7 @@ impl Client {
         let began = Instant::now();
         let call = |api: ApiClient, timeout| {
             let age = unknown_since.map(|since| since.elapsed());
+            let api = api.with_seen_time(self.inner.seen_time.clone());
             call(api.with_retry_age(age), timeout)
         };
         let ask = async {

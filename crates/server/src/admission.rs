@@ -95,6 +95,8 @@ pub(crate) struct Origin {
     pub(crate) is_json: bool,
     /// Set in a retry of a change that may have been applied.
     pub(crate) retry_age_ms: Option<u64>,
+    /// A cluster time from before the call was sent.
+    pub(crate) sent_after: Option<quorate_types::ClusterTime>,
 }
 
 impl Origin {
@@ -104,6 +106,7 @@ impl Origin {
         timeout: None,
         is_json: false,
         retry_age_ms: None,
+        sent_after: None,
     };
 }
 

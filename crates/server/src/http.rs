@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_response_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
@@ -109,12 +109,13 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
+        let number = |name| request.headers().get(name)?.to_str().ok()?.parse().ok();
         let origin = Origin {
             source: Source::Connection(self.connection.address),
             timeout: timeout_of(request.headers()),
             is_json: !access::is_grpc(request.headers()),
-            retry_age_ms: (request.headers().get(&headers::RETRY_AGE))
-                .and_then(|it| it.to_str().ok()?.parse().ok()),
+            retry_age_ms: number(&headers::RETRY_AGE),
+            sent_after: number(&headers::CLUSTER_TIME).map(quorate_types::ClusterTime),
         };
         let policy = Policy::of(request.uri().path());
         if policy.has(Tag::ForLeases) {
@@ -385,6 +386,12 @@ where
     PolledLast::new(serving).await
 }
 
+async fn tell_cluster_time(State(api): State<Arc<ApiState>>, mut response: Response) -> Response {
+    let time = api.publisher.version().state.cluster_time();
+    (response.headers_mut()).insert(&headers::CLUSTER_TIME, time.0.into());
+    response
+}
+
 /// All routes of the client port.
 pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     let (gate, admission) = (Gate::new(etcd), Arc::clone(&api.calls.admission));
@@ -398,6 +405,7 @@ pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
     })
     .into_axum_router()
     .reset_fallback()
+    .layer(map_response_with_state(Arc::clone(&api), tell_cluster_time))
     .layer(from_fn_with_state(Arc::clone(&api), witness::guard));
     let leaders = Router::new()
         .route("/leader/{*group}", get(leader))

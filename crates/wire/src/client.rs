@@ -22,7 +22,7 @@ use crate::convert::{Convert, bad_answer, error_of};
 use crate::erased::{self, AnyMessage, Erased};
 use crate::resolver::Lookup;
 use crate::rpc::{Native, reply, request};
-use crate::{ProofKeys, SmallBuffers};
+use crate::{ProofKeys, SeenTime, SmallBuffers};
 
 /// The longest deadline that gRPC's header can carry; tonic panics beyond it.
 pub const TIMEOUT_MAX: Duration = Duration::from_hours(99_999_999);
@@ -76,6 +76,7 @@ pub struct ApiClient {
     channel: Channel,
     token: Option<Token>,
     retry_age: Option<Duration>,
+    seen_time: Option<SeenTime>,
 }
 
 /// A user's token; not shown when the client is printed.
@@ -179,6 +180,7 @@ impl ApiClient {
             channel,
             token: None,
             retry_age: None,
+            seen_time: None,
         }
     }
 
@@ -203,6 +205,14 @@ impl ApiClient {
         self
     }
 
+    /// The same client, which stamps its calls with `seen`, and updates that from their responses.
+    /// During a flood, a change with an old stamp gets `UnknownOutcome`: retry it.
+    #[must_use]
+    pub fn with_seen_time(mut self, seen: SeenTime) -> Self {
+        self.seen_time = Some(seen);
+        self
+    }
+
     /// A request that shows who calls.
     fn signed<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
@@ -218,6 +228,9 @@ impl ApiClient {
         if let Some(age) = self.retry_age {
             let age_ms = age.as_millis() as u64;
             (request.metadata_mut()).insert("quorate-retry-age-ms", age_ms.into());
+        }
+        if let Some(seen) = &self.seen_time {
+            seen.stamp(request.metadata_mut());
         }
         request
     }
@@ -350,9 +363,14 @@ impl ApiClient {
         timeout: Duration,
     ) -> BoxFuture<Bytes, ApiError> {
         let (channel, request) = (self.channel(), self.request(message, timeout));
+        let seen_time = self.seen_time.clone();
         Box::pin(async move {
             let (mut grpc, path) = ready(channel, rpc).await?;
-            body(grpc.unary(request, path, Erased).await)
+            let response = grpc.unary(request, path, Erased).await;
+            if let Some(seen) = seen_time {
+                seen.note((response.as_ref()).map_or_else(Status::metadata, Response::metadata));
+            }
+            body(response)
         })
     }
 }

@@ -17,6 +17,7 @@ mod proof;
 mod request_size;
 mod resolver;
 pub mod rpc;
+mod seen_time;
 mod service;
 mod small_buffers;
 
@@ -29,6 +30,7 @@ pub use files::{rename_durably, strip_bom};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use request_size::{request_items_max, set_memory_limit};
 pub use resolver::resolve;
+pub use seen_time::{CLUSTER_TIME_HEADER, SeenTime};
 pub use service::{grpc_timeout, refusal, routes, routes_by_call};
 pub use small_buffers::{BoundedDecoder, SmallBuffers};
 

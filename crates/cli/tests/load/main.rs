@@ -12,6 +12,7 @@ mod support;
 mod bench;
 mod demo;
 mod kv_leases;
+mod late_attempts;
 mod many_groups;
 mod memory;
 mod op_redis;

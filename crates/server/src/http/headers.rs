@@ -14,3 +14,6 @@ pub(crate) static MIN_REVISION: HeaderName = HeaderName::from_static("quorate-mi
 pub(crate) static OWNERLESS: HeaderName = HeaderName::from_static("quorate-ownerless-leases");
 /// The time since the first attempt of this change that may have been applied.
 pub(crate) static RETRY_AGE: HeaderName = HeaderName::from_static("quorate-retry-age-ms");
+/// The cluster time: the server's in a response, the last one that the client saw in a request.
+pub(crate) static CLUSTER_TIME: HeaderName =
+    HeaderName::from_static(quorate_wire::CLUSTER_TIME_HEADER);
