@@ -143,6 +143,8 @@ metrics! {
         "How long this server typically waits to be woken, and for a sync.";
     run_queue_ratio: Gauge = "quorate_step_run_queue_ratio",
         "The share of time in which the step thread waited for a processor.";
+    run_queue_wait_seconds: Gauge = "quorate_step_run_queue_wait_seconds",
+        "How long the step thread waited for a processor each time, on average.";
     unknown_outcomes: Counter = "quorate_calls_unknown_total",
         "Calls answered with an unknown outcome.";
     sync_seconds: Histogram = "quorate_log_sync_seconds", "Duration of one sync of the log.";

@@ -132,6 +132,14 @@ impl Load {
         Self { shared, task }
     }
 
+    /// Adds writers that never rest. They only load the servers; their writes are not recorded.
+    pub(crate) fn with_writers(self, count: usize) -> Self {
+        for first in 0..count {
+            tokio::spawn(Arc::clone(&self.shared).write_without_rest(first));
+        }
+        self
+    }
+
     pub(crate) fn last_ack(&self) -> Option<Instant> {
         self.shared.acks().last().map(|ack| ack.at)
     }
@@ -246,6 +254,19 @@ impl Shared {
                 }
             } else {
                 self.try_through(turn);
+            }
+        }
+    }
+
+    async fn write_without_rest(self: Arc<Self>, mut at: usize) {
+        while !self.stopped.load(Ordering::Relaxed) {
+            let channel = &self.channels[at % self.channels.len()];
+            if put(channel, b"load".to_vec(), self.pace.patience)
+                .await
+                .is_err()
+            {
+                at += 1;
+                sleep(self.pace.every).await;
             }
         }
     }

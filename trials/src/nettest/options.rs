@@ -22,6 +22,9 @@ pub(crate) struct Options {
     /// Duration of the cases that watch for unneeded elections, in minutes.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
+    /// Adds this many writers, each of which writes again as soon as it has an answer.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub(crate) writers: usize,
     /// Whether to measure etcd too (default: if it is installed).
     #[arg(long, value_enum)]
     peer: Option<Peer>,

@@ -109,7 +109,7 @@ impl<'a> Bench<'a> {
             size,
             processes,
             proxies,
-            load: Load::start(&client_addresses(size), pace),
+            load: Load::start(&client_addresses(size), pace).with_writers(options.writers),
             asker: Asker::new(&client_addresses(size), pace),
             // Faults must hit different moments of a heartbeat interval, the same ones in each
             // comparison.
@@ -200,7 +200,8 @@ impl<'a> Bench<'a> {
         self.processes.end();
         self.processes = start_processes(self.program, self.case, self.size, self.options)?;
         let pace = self.pace();
-        self.load = Load::start(&client_addresses(self.size), pace);
+        self.load =
+            Load::start(&client_addresses(self.size), pace).with_writers(self.options.writers);
         self.asker = Asker::new(&client_addresses(self.size), pace);
         Ok(())
     }

@@ -14,7 +14,7 @@ use quorate_types::Time;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::publish::recent::Recent;
-use crate::threads::crowding::{self, Crowding, RunQueue};
+use crate::threads::crowding::{self, Crowding, Look, RunQueue};
 use crate::threads::inbox::Inbox;
 
 /// Interval of the checks.
@@ -69,12 +69,13 @@ impl Watched {
 
 /// Tells the replica of a crowded host, and logs when that begins and ends.
 fn look_at_host(crowding: &mut Crowding, watched: &Watched, inbox: &Inbox, metrics: &Metrics) {
-    let Some(waited) = (watched.run_queue.get()).and_then(|it| it.as_ref()?.waited()) else {
+    let Some(waits) = (watched.run_queue.get()).and_then(|it| it.as_ref()?.waits()) else {
         return;
     };
     let was_crowded = crowding.is_crowded();
-    let share = crowding.follow(Instant::now(), waited);
+    let Look { share, mean } = crowding.follow(Instant::now(), waits);
     metrics.run_queue_ratio.set(share);
+    metrics.run_queue_wait_seconds.set(mean.as_secs_f64());
     if crowding.is_crowded() {
         let lasts = crowding::STALL;
         inbox.push(Input::MayStall { lasts });
@@ -82,6 +83,7 @@ fn look_at_host(crowding: &mut Crowding, watched: &Watched, inbox: &Inbox, metri
     match (was_crowded, crowding.is_crowded()) {
         (false, true) => tracing::info!(
             share,
+            ?mean,
             "this server waits for processors: while it leads, its failure is noticed later"
         ),
         (true, false) => tracing::info!("this server no longer waits for processors"),
