@@ -75,6 +75,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state of {{ $labels.instance }} differs from that of the others."
+      - alert: QuorateMajorityLost
+        expr: quorate_majority_lost == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Most members have lost their disks, and may serve an empty cluster. Keep the data of {{ $labels.instance }}: see `quorate recover`."
       - alert: QuorateExpiryLate
         expr: max by (job, cluster) (quorate_sessions_expiry_lag_seconds) > 1
         for: 1m

@@ -17,6 +17,7 @@ mod config;
 pub mod database;
 pub mod guard;
 mod health;
+mod identity;
 mod journal;
 mod lease;
 mod log;

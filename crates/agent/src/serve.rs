@@ -12,8 +12,8 @@ use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::database::Runner;
-use crate::sentinel;
 use crate::session::serve_steps;
+use crate::{identity, sentinel};
 
 /// Why an agent cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +27,9 @@ pub enum AgentError {
     /// It cannot read or write what it knows of a database.
     #[error("keep a database's state in `{}` (`state_dir` sets another place)", .0.display())]
     State(PathBuf, #[source] io::Error),
+    /// It cannot read which cluster it belongs to.
+    #[error("read the cluster's identity from `{}` (--cluster-identity replaces it)", .0.display())]
+    Identity(PathBuf, #[source] io::Error),
     /// It cannot listen on this address.
     #[error("listen on {0}")]
     Listen(String, #[source] io::Error),
@@ -42,6 +45,22 @@ pub enum AgentError {
 /// # Errors
 /// The servers refuse the agent, its state directory is unusable, or it cannot bind its ports.
 pub async fn serve(
+    client: &Client,
+    config: watch::Receiver<Arc<Config>>,
+    ttl: Duration,
+    stop: impl Future<Output = ()>,
+) -> Result<(), AgentError> {
+    let first = Arc::clone(&config.borrow());
+    let client = identity::recall(client, &first)?;
+    tokio::select! {
+        // First, so that the identity is stored before any work for that cluster.
+        biased;
+        never = identity::remember(&client, &first) => match never {},
+        served = serve_all(&client, config, ttl, stop) => served,
+    }
+}
+
+async fn serve_all(
     client: &Client,
     config: watch::Receiver<Arc<Config>>,
     ttl: Duration,

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, TlsFiles};
-use quorate_types::{GroupName, NodeName};
+use quorate_types::{ClusterIdentity, GroupName, NodeName};
 use serde::Serialize;
 
 use crate::certificate;
 use crate::exit::{Code, Failure};
-use crate::flags::{Careful, Global};
+use crate::flags::{Careful, DEFAULT_ENDPOINT, Global};
 use crate::input::{self, List};
 use crate::output::{self, Format};
 
@@ -61,6 +61,27 @@ impl Context {
         &self.endpoints
     }
 
+    /// The endpoints, unless they are the default.
+    pub(crate) fn named_endpoints(&self) -> &[String] {
+        if self.endpoints == [DEFAULT_ENDPOINT] {
+            return &[];
+        }
+        &self.endpoints
+    }
+
+    /// The cluster that the command line demands.
+    pub(crate) fn identity(&self) -> Option<ClusterIdentity> {
+        self.global.cluster_identity
+    }
+
+    /// The client for that cluster alone, if there is one.
+    pub(crate) fn of_cluster(&self, client: Client) -> Client {
+        match self.identity() {
+            Some(identity) => client.with_identity(identity),
+            None => client,
+        }
+    }
+
     /// Whether the command line names a CA certificate.
     pub(crate) fn has_certificates(&self) -> bool {
         self.global.cacert.is_some()
@@ -76,9 +97,10 @@ impl Context {
         name.as_deref().zip(password.as_deref())
     }
 
-    /// A client of these endpoints, with the global certificates, user and timeout.
+    /// A client of these endpoints, with the global cluster, certificates, user and timeout.
     pub(crate) fn client_of(&self, endpoints: &[String]) -> anyhow::Result<Client> {
-        Ok(self.as_user(self.client_with(endpoints, Certificates::default())?))
+        let client = self.client_with(endpoints, Certificates::default())?;
+        Ok(self.as_user(self.of_cluster(client)))
     }
 
     /// The client on behalf of the global user, if there is one.

@@ -5,17 +5,23 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub(crate) use quorate_times::parse_duration as duration;
+use quorate_types::ClusterIdentity;
 
 use crate::input::{List, words};
 use crate::output::Format;
+
+pub(crate) const DEFAULT_ENDPOINT: &str = "http://127.0.0.1:2379";
 
 /// Flags of every command that talks to servers.
 #[derive(Clone, Debug, clap::Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Global {
     /// Servers to connect to; any of them handles every request.
-    #[arg(long, global = true, value_parser = words, default_value = "http://127.0.0.1:2379", value_name = "URL,...")]
+    #[arg(long, global = true, value_parser = words, default_value = DEFAULT_ENDPOINT, value_name = "URL,...")]
     pub(crate) endpoints: Vec<List<String>>,
+    /// Refuse any cluster but the one with this identity, which `quorate status` shows.
+    #[arg(long, global = true, value_name = "HEX")]
+    pub(crate) cluster_identity: Option<ClusterIdentity>,
     /// Output format.
     #[arg(short, long, global = true, value_enum, default_value_t)]
     pub(crate) output: Format,

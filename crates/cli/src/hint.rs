@@ -10,6 +10,9 @@ use crate::exit::{Code, Failure};
 /// The hint if no server answers.
 pub(crate) const UNREACHABLE: &str = "is a server running there, with a leader (`quorate status`)? Does it need https:// and certificates (--cacert, --cert, --key)? Set its address with --endpoints or QUORATE_ENDPOINTS; `quorate dev` starts three servers";
 
+/// The hint if all servers belong to another cluster.
+pub(crate) const OTHER_CLUSTER: &str = "check --endpoints. If the cluster was founded anew on purpose, start again with its identity in --cluster-identity";
+
 pub(crate) fn code_of(error: &anyhow::Error) -> Code {
     for cause in error.chain() {
         if let Some(failure) = cause.downcast_ref::<Failure>() {
@@ -136,6 +139,7 @@ fn hint_of_client(error: &ClientError) -> Option<&'static str> {
         Api::NoLeader => {
             "a majority of the servers must run and reach each other: `quorate status` shows them"
         }
+        Api::OtherCluster => OTHER_CLUSTER,
         Api::Unreachable => UNREACHABLE,
         Api::Witness => "name the other servers in --endpoints; `quorate status` lists them",
         Api::Behind | Api::ShuttingDown => "try again, or name more servers in --endpoints",

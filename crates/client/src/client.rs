@@ -3,6 +3,7 @@
 mod admin;
 mod divergences;
 mod endpoint;
+mod identity;
 mod insight;
 pub(crate) mod operations;
 mod overload;
@@ -18,7 +19,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use quorate_types::DriftBound;
 use quorate_wire::api::{ApiError, ApiErrorKind, CONTRACT, Mutation};
-use quorate_wire::{ApiClient, ClientTls, ConnectOptions};
+use quorate_wire::{ApiClient, ClientTls, ConnectOptions, ExpectedCluster};
 use tokio::time::Instant;
 
 use self::endpoint::Endpoint;
@@ -29,6 +30,7 @@ use crate::deadline::Deadline;
 use crate::erased::{self, Answer, Pending, erase, restore};
 use crate::error::{Error, ErrorKind};
 use crate::login::Login;
+use crate::tokens::Tokens;
 
 /// Longest wait for one server. A little longer than a server waits for a leader, so that the
 /// server can still report that there was none.
@@ -114,6 +116,9 @@ pub struct Client {
     inner: Arc<Inner>,
     login: Option<Arc<Login>>,
     tls_files: Option<Arc<TlsFiles>>,
+    cluster: Arc<ExpectedCluster>,
+    /// The fencing tokens that its sessions have seen.
+    pub(crate) tokens: Arc<Tokens>,
 }
 
 impl std::fmt::Debug for Client {
@@ -174,7 +179,10 @@ impl Client {
         }
         // Clients with the same list start at different servers.
         let preferred = AtomicUsize::new(crate::backoff::random().usize(..servers.len()));
+        let addresses = servers.iter().map(|it| it.address.clone()).collect();
         Ok(Self {
+            cluster: ExpectedCluster::new(None, addresses),
+            tokens: Arc::default(),
             inner: Arc::new(Inner {
                 servers,
                 preferred,
@@ -221,7 +229,7 @@ impl Client {
         at: usize,
         traffic: Traffic,
     ) -> Result<ApiClient, ApiError> {
-        let api = self.endpoint(at).api(traffic);
+        let api = self.api(at, traffic);
         let Some(login) = self.login() else {
             return Ok(api);
         };
@@ -281,8 +289,7 @@ impl Client {
 
     /// The server at a position.
     pub(crate) fn server(&self, at: usize) -> (&str, ApiClient) {
-        let endpoint = self.endpoint(at);
-        (&endpoint.address, endpoint.api(Traffic::Calls))
+        (&self.endpoint(at).address, self.api(at, Traffic::Calls))
     }
 
     /// Reconnects if a failure may be due to the server behind an endpoint, or to a certificate.
@@ -318,7 +325,7 @@ impl Client {
         let server = self.endpoint(at);
         if !server.answers.load(Ordering::Relaxed) {
             // The cheapest call; `status`, for one, counts all groups.
-            let api = server.api(Traffic::Calls);
+            let api = self.api(at, Traffic::Calls);
             let asked = api.contract(2 * PROOF_MAX);
             let is_there = match tokio::time::timeout(PROOF_MAX.min(left), asked).await {
                 // An etcd server does not know the call, but it answers.
@@ -388,8 +395,11 @@ impl Client {
             self.attempts(call).await.map_err(|(error, maybe_applied)| {
                 // A later definite refusal decides the request, since the id was the same. A server
                 // that could not try it decides nothing.
-                let is_undecided =
-                    error.kind.is_transient() || error.kind == ApiErrorKind::Internal;
+                let is_undecided = error.kind.is_transient()
+                    || matches!(
+                        error.kind,
+                        ApiErrorKind::Internal | ApiErrorKind::OtherCluster
+                    );
                 if maybe_applied && is_undecided {
                     Error::maybe_applied(what, error)
                 } else {

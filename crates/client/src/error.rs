@@ -141,6 +141,7 @@ fn kind_of(kind: ApiErrorKind) -> ErrorKind {
         | Api::NotEligible
         | Api::BadTransfer
         | Api::MembershipRefused
+        | Api::OtherCluster
         | Api::NewerContract => ErrorKind::Invalid,
         Api::GroupExists
         | Api::NodeLive

@@ -421,11 +421,11 @@ impl Kv {
     }
 }
 
-fn lease_client(channel: tonic::transport::Channel) -> LeaseClient<tonic::transport::Channel> {
+fn lease_client(channel: quorate_wire::Channel) -> LeaseClient<quorate_wire::Channel> {
     LeaseClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)
 }
 
-fn kv_client(channel: tonic::transport::Channel) -> KvClient<tonic::transport::Channel> {
+fn kv_client(channel: quorate_wire::Channel) -> KvClient<quorate_wire::Channel> {
     KvClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)
 }
 

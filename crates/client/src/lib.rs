@@ -56,6 +56,7 @@ mod router;
 mod session;
 mod shards;
 mod steps;
+mod tokens;
 mod watch;
 
 pub use client::{Client, ClientOptions, TlsFiles};
@@ -66,9 +67,9 @@ pub use kv::{KeyRange, Kv, Lock, Read};
 pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
 pub use quorate_types::{
-    Assignment, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL, FencingToken,
-    GroupName, HostedShard, MaintenanceWindow, Member, NameError, NodeHealth, NodeName,
-    OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
+    Assignment, ClusterIdentity, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL,
+    FencingToken, GroupName, HostedShard, MaintenanceWindow, Member, NameError, NodeHealth,
+    NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
     OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
     ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,
     ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots, StepCondition, StepOrder,

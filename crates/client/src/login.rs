@@ -2,10 +2,10 @@
 
 use std::sync::Mutex;
 
+use quorate_wire::Channel;
 use quorate_wire::etcd::etcdserverpb::AuthenticateRequest;
 use quorate_wire::etcd::etcdserverpb::auth_client::AuthClient;
 use tonic::Status;
-use tonic::transport::Channel;
 
 pub(crate) struct Login {
     name: String,

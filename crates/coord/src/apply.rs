@@ -253,6 +253,12 @@ impl State {
             Command::Decide { change, decision } => {
                 self.decide(cx, term, envelope, *change, decision)
             }
+            Command::Identify { identity } => {
+                let needed = Rule::ClusterIdentity.level();
+                validate::at_most(Quantity::FeatureLevel, needed.0, self.feature_level.0)?;
+                self.identity.get_or_insert(*identity);
+                done()
+            }
             Command::MemberKeys { keys } => {
                 Arc::make_mut(&mut self.members).record_keys(keys);
                 Arc::make_mut(&mut self.record).extend_key_history(now, self.members.keys());

@@ -375,6 +375,11 @@ pub enum Command {
     Divergences(DivergenceCommand),
     /// A command about the audit log, from feature level 3 on.
     Audit(AuditCommand),
+    /// Gives the cluster its identity, unless it has one.
+    Identify {
+        /// Drawn by the leader.
+        identity: quorate_types::ClusterIdentity,
+    },
 }
 
 /// The commands of one subsystem, which are defined in its folder. Each also has an `apply` and

@@ -208,6 +208,7 @@ impl Command {
             Self::Overload(command) => command.feature_level(),
             Self::Divergences(command) => command.feature_level(),
             Self::Audit(command) => command.feature_level(),
+            Self::Identify { .. } => Rule::ClusterIdentity.level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::RevokeSession { .. }

@@ -221,6 +221,7 @@ impl TryFrom<Image> for State {
             revision: first.revision,
             cluster_time: first.cluster_time,
             feature_level: first.feature_level,
+            identity: None,
             sessions: SessionStore::from_parts((
                 first.session_last,
                 first.sessions,

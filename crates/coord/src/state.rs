@@ -5,7 +5,7 @@ mod parts;
 
 use std::sync::Arc;
 
-use quorate_types::{ClusterTime, FeatureLevel, LogIndex, Revision, Term};
+use quorate_types::{ClusterIdentity, ClusterTime, FeatureLevel, LogIndex, Revision, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessStore;
@@ -27,6 +27,7 @@ use crate::snapshot::Image;
 /// # Invariants
 /// - It depends only on the applied entries: no clock, no randomness, no hash order.
 /// - `revision`, `cluster_time` and the applied index never decrease.
+/// - `identity` never changes once it is set, not even by a restore.
 /// - A key's lease is a live session.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "Image", into = "Image")]
@@ -36,6 +37,7 @@ pub struct State {
     pub(crate) revision: Revision,
     pub(crate) cluster_time: ClusterTime,
     pub(crate) feature_level: FeatureLevel,
+    pub(crate) identity: Option<ClusterIdentity>,
     pub(crate) sessions: SessionStore,
     pub(crate) groups: GroupStore,
     pub(crate) alarms: Alarms,
@@ -66,6 +68,7 @@ impl State {
             revision: Revision::ZERO,
             cluster_time: ClusterTime::ZERO,
             feature_level: FEATURE_LEVEL_FIRST,
+            identity: None,
             sessions: SessionStore::default(),
             groups: GroupStore::default(),
             alarms: Alarms::new(),
@@ -115,6 +118,12 @@ impl State {
     #[must_use]
     pub fn feature_level(&self) -> FeatureLevel {
         self.feature_level
+    }
+
+    /// The cluster's identity. A leader draws it as soon as [`Rule::ClusterIdentity`] is in force.
+    #[must_use]
+    pub fn identity(&self) -> Option<ClusterIdentity> {
+        self.identity
     }
 
     /// Records the level that the log has reached. Only for a witness, which applies no commands.

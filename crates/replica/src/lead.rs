@@ -39,6 +39,8 @@ pub(crate) struct Lead {
     spoken: BTreeMap<SessionKey, Time>,
     /// The highest feature level in its log, committed or not.
     pub(crate) level_logged: FeatureLevel,
+    /// Whether it has appended an identity for the cluster.
+    pub(crate) has_drawn_identity: bool,
     pub(crate) keys: KeysHeard,
     /// Stalls of the step loop that are not yet added to the deadlines (protocol, section 2).
     stalled: Duration,
@@ -53,6 +55,7 @@ impl Lead {
             elected_at,
             spoken: BTreeMap::new(),
             level_logged,
+            has_drawn_identity: false,
             keys: KeysHeard::default(),
             stalled: Duration::ZERO,
             serving: None,
@@ -236,6 +239,7 @@ impl Replica {
         self.finish_probes(now, orders, out);
         self.follow_policies(now, orders, out);
         self.raise_level(now, orders);
+        self.draw_identity(now, orders);
     }
 
     fn take_over(&mut self, now: Time) {

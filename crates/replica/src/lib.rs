@@ -14,6 +14,7 @@ mod config;
 mod congestion;
 mod disk;
 mod feed;
+mod identity;
 mod input;
 mod kv_watch;
 mod large;

@@ -48,6 +48,33 @@ pub struct SnapshotConfig {
     pub retain: u64,
 }
 
+/// How many founding members must answer before a server with an empty disk founds the cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum FoundWith {
+    /// Every one, so that members that have lost their disks never found a second cluster.
+    All,
+    /// Enough to elect a leader.
+    #[default]
+    Majority,
+}
+
+impl std::str::FromStr for FoundWith {
+    type Err = ConfigError;
+
+    fn from_str(text: &str) -> Result<Self, ConfigError> {
+        match text {
+            "all" => Ok(Self::All),
+            "majority" => Ok(Self::Majority),
+            _ => Err(ConfigError::invalid(
+                "found_with",
+                text.escape_debug(),
+                "write `all` or `majority`",
+            )),
+        }
+    }
+}
+
 /// A server's whole configuration, with every default filled in.
 ///
 /// # Invariants
@@ -69,6 +96,8 @@ pub struct ServerConfig {
     pub metrics_listen: Option<SocketAddr>,
     /// Every founding member, this one included.
     pub initial_cluster: Vec<InitialMember>,
+    /// How many of them it takes to found the cluster.
+    pub found_with: FoundWith,
     /// Client endpoints of the cluster that this server joins instead of founding one. The binary
     /// queries them and fills in `joined`.
     pub join: Vec<String>,

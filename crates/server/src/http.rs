@@ -6,6 +6,7 @@
 mod console;
 mod gzip;
 pub(crate) mod headers;
+mod identity;
 pub(crate) mod limits;
 pub(crate) mod meter;
 pub(crate) mod pacer;
@@ -34,8 +35,8 @@ use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use quorate_replica::admission::{Source, Use};
 use quorate_types::{Action, GroupName, Principal};
-use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
+use quorate_wire::{IDENTITY_HEADER, PolledLast};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -85,6 +86,7 @@ pub(crate) struct ClientListener {
 #[derive(Clone)]
 pub(crate) struct Routes {
     pub(crate) router: Router,
+    pub(crate) api: Arc<ApiState>,
     /// Serves the most frequent calls without the router.
     pub(crate) gate: Option<Gate>,
     pub(crate) admission: Arc<Admission>,
@@ -126,6 +128,8 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             self.connection.send_away(false);
         }
         let is_stream = policy.has(Tag::StreamsRequests);
+        let expected = request.headers().get(&IDENTITY_HEADER).cloned();
+        let asked = expected.as_ref().map(|_| Arc::clone(&routes.api));
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {
             // Thousands of a stream's messages can pass the check on arrival while they are
@@ -140,6 +144,11 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                 false => request,
             };
             Box::pin(async move {
+                if let Some(expected) = expected
+                    && let Err(error) = identity::check(&routes.api, policy, &expected).await
+                {
+                    return identity::response(error, access::is_grpc(request.headers()));
+                }
                 match &routes.gate {
                     Some(gate) if policy.is_direct() => gate.call(policy, request).await,
                     _ => {
@@ -164,9 +173,15 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             ..CallContext::detached(origin)
         };
         let serving = Arc::clone(&self.meter).serve(policy, context, request, handler);
+        let answer = move |mut response| {
+            if let Some(api) = asked {
+                identity::tell(&api, &mut response);
+            }
+            Ok(response)
+        };
         match traced {
-            Some(traced) => Box::pin(traced.run(serving).map(Ok)),
-            None => Box::pin(serving.map(Ok)),
+            Some(traced) => Box::pin(traced.run(serving).map(answer)),
+            None => Box::pin(serving.map(answer)),
         }
     }
 }
@@ -416,12 +431,13 @@ pub(crate) fn routes(api: Arc<ApiState>, etcd: &Etcd, stop: Stop) -> Routes {
         .merge(record::routes(&api))
         .merge(crate::api::json::routes(&api))
         .merge(grpc)
-        .layer(from_fn_with_state(api, access::guard))
+        .layer(from_fn_with_state(Arc::clone(&api), access::guard))
         .merge(console::routes())
         .merge(crate::etcd::routes(etcd, gate.clone()))
         .fallback(async |request: Request<Body>| unknown_path(access::is_grpc(request.headers())));
     Routes {
         router,
+        api,
         gate: Some(gate),
         traces,
         admission,

@@ -83,6 +83,8 @@ metrics! {
     state_differs: Gauge = "quorate_state_differs",
         "1 if the last comparison found another server with a different state: one of the two is \
          wrong.";
+    majority_lost: Gauge = "quorate_majority_lost",
+        "1 while so many members run with empty or other disks that the rest is no quorum.";
     step_seconds: Histogram = "quorate_step_batch_seconds",
         "Duration of one round of the step thread, including its outputs.";
     step_busy_seconds: Gauge = "quorate_step_busy_seconds",

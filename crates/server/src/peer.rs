@@ -21,6 +21,7 @@ mod impostor;
 mod levels;
 mod link;
 mod listen;
+mod lost_disks;
 mod path;
 mod probation;
 mod pulse;
@@ -32,6 +33,7 @@ pub(crate) use handshake::{Introduction, Process};
 pub(crate) use levels::Levels;
 pub(crate) use link::Link;
 pub(crate) use listen::{PeerListener, accept_forever, configure, limit_segments};
+pub(crate) use lost_disks::{LostDisks, SURVIVOR};
 pub(crate) use probation::Probation;
 
 use path::Path;

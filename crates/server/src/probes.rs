@@ -203,6 +203,7 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics
         .trace_export_failing
         .set(u8::from(web.api.calls.traces.is_failing()));
+    (metrics.majority_lost).set(u8::from(web.api.introduction.is_survivor()));
     metrics.shards_stuck.set(shards.stuck);
     let operations = crate::operation_watch::OperationHealth::of(&version.state);
     let overload = version.state.overload();

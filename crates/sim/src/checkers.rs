@@ -36,6 +36,7 @@ pub mod elected_may_lead;
 pub mod exactly_once;
 pub mod group_keys_tell_who_leads;
 pub mod groups_are_settled;
+pub mod identity_is_kept;
 pub mod key_space_answers;
 pub mod key_space_follows_rules;
 pub mod key_watches_unbroken;
@@ -117,6 +118,8 @@ pub struct Checkers {
     pub sessions: sessions_never_expire_early::Sessions,
     /// Guarantee 4.
     pub tokens: tokens_rise::Tokens,
+    /// Guarantee 4, across clusters.
+    pub identity: identity_is_kept::Identity,
     /// The lifecycle table.
     pub lifecycle: lifecycle_follows_table::Lifecycle,
     /// Guarantee 9.
@@ -327,6 +330,7 @@ impl Checkers {
     /// The violated guarantee.
     pub fn on_end(&mut self) -> Verdict {
         self.keys.on_end()?;
+        self.identity.on_end(self.full.state().feature_level())?;
         self.acknowledged.on_end(self.full.state(), &self.log)
     }
 

@@ -139,7 +139,9 @@ impl<C: Copy + Debug + Ord> Cluster<C> {
     /// attempts to open sessions.
     pub(crate) fn restore(&mut self, state: State) {
         self.origin = (Moment(0), self.now_ms());
+        let identity = self.servers.checkers.identity;
         self.servers = start_servers(&self.settings, &mut self.random);
+        self.servers.checkers.identity = identity.restored_at(state.applied().0);
         self.servers.restore_disks(&state);
         (self.state, self.term) = (state, None);
         self.notices.clear();

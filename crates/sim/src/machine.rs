@@ -607,6 +607,8 @@ impl World {
             let verdict = self.checkers.digests.on_state(server, &state);
             self.judge(verdict);
         }
+        let verdict = self.checkers.identity.on_state(server, &state);
+        self.judge(verdict);
         self.checkers.ends.on_state(now, server, &state, reset);
         self.tell_nodes(server, &applied, reset);
         self.wake_shard_polls(server);

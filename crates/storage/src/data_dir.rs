@@ -459,6 +459,17 @@ pub(crate) fn read_small(
     Ok(Some((found, body.to_vec())))
 }
 
+/// The owner of a directory in which a server has run, or still runs. `None` for anything else,
+/// and if it cannot be read. Takes no lock, and changes nothing.
+#[must_use]
+pub fn past_owner(path: &Path) -> Option<Identity> {
+    // A restore leaves the key to the first start.
+    if !(path.join(IDENTITY).is_file() && path.join(KEY).is_file()) {
+        return None;
+    }
+    read_identity(&OsDisk::open(path).ok()?).ok()?
+}
+
 fn read_identity(disk: &OsDisk) -> Result<Option<Identity>, StorageError> {
     let Some((format, body)) = read_small(disk, IDENTITY, IDENTITY_MAGIC, IDENTITY_FORMAT)? else {
         return Ok(None);

@@ -27,7 +27,7 @@ mod snapshot_file;
 mod snapshot_store;
 
 pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_backup};
-pub use data_dir::{DataDir, Identity};
+pub use data_dir::{DataDir, Identity, past_owner};
 pub use disk::{Disk, DiskFile, OsDisk, OsFile, inherit_owner, read_kept};
 pub use error::{STATE_DIFFERS, StorageError};
 pub use log::{FileLog, LogOptions};

@@ -26,9 +26,9 @@ pub use heap::heap_bytes;
 pub use mode::ClusterMode;
 pub use name::{GroupName, NAME_BYTES_MAX, NameError, NodeName, Principal};
 pub use number::{
-    ChangeNumber, ClusterEpoch, ClusterId, ConfigEpoch, ContractVersion, DataId, DirectiveSeq,
-    FeatureLevel, FencingToken, LogIndex, OperationNumber, OrNone, ReplicaId, RequestId, Revision,
-    SessionId, ShardId, TenureNumber, Term, TraceId,
+    ChangeNumber, ClusterEpoch, ClusterId, ClusterIdentity, ConfigEpoch, ContractVersion, DataId,
+    DirectiveSeq, FeatureLevel, FencingToken, IdentityError, LogIndex, OperationNumber, OrNone,
+    ReplicaId, RequestId, Revision, SessionId, ShardId, TenureNumber, Term, TraceId,
 };
 pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,

@@ -163,10 +163,31 @@ wide_id! {
     ClusterId(u64), "16"
 }
 wide_id! {
+    /// One founding of a cluster, drawn at random. Unlike the [`ClusterId`], it differs between two
+    /// clusters of one configuration, and a restore keeps it.
+    ClusterIdentity(u128), "32"
+}
+wide_id! {
     /// Names one request of one caller, so that retries take effect once.
     RequestId(u128), "32"
 }
 wide_id! {
     /// Follows one request through logs and traces (W3C trace id). Zero: not traced.
     TraceId(u128), "32"
+}
+
+/// A text is not a [`ClusterIdentity`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a cluster's identity has 32 hexadecimal digits; `quorate status` shows it")]
+#[non_exhaustive]
+pub struct IdentityError;
+
+impl std::str::FromStr for ClusterIdentity {
+    type Err = IdentityError;
+
+    fn from_str(text: &str) -> Result<Self, IdentityError> {
+        let is_whole = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let number = u128::from_str_radix(text, 16).ok().filter(|_| is_whole);
+        number.map(Self).ok_or(IdentityError)
+    }
 }

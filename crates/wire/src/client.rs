@@ -13,7 +13,7 @@ use tonic::client::Grpc;
 use tonic::codegen::BoxFuture;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::metadata::{Ascii, MetadataValue};
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity, Uri};
+use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Uri};
 use tonic::{Request, Response, Status};
 use tower::{ServiceExt, service_fn};
 
@@ -22,7 +22,7 @@ use crate::convert::{Convert, bad_answer, error_of};
 use crate::erased::{self, AnyMessage, Erased};
 use crate::resolver::Lookup;
 use crate::rpc::{Native, reply, request};
-use crate::{ProofKeys, SeenTime, SmallBuffers};
+use crate::{Channel, ExpectedCluster, ProofKeys, SeenTime, SmallBuffers};
 
 /// The longest deadline that gRPC's header can carry; tonic panics beyond it.
 pub const TIMEOUT_MAX: Duration = Duration::from_hours(99_999_999);
@@ -175,13 +175,20 @@ impl ApiClient {
         ))
     }
 
-    fn over(channel: Channel) -> Self {
+    fn over(transport: tonic::transport::Channel) -> Self {
         Self {
-            channel,
+            channel: Channel::new(transport),
             token: None,
             retry_age: None,
             seen_time: None,
         }
+    }
+
+    /// The same client for the endpoint at position `at` of a cluster. Other clusters refuse it.
+    #[must_use]
+    pub fn expecting(mut self, cluster: &std::sync::Arc<ExpectedCluster>, at: usize) -> Self {
+        self.channel.expected = Some((cluster.clone(), at));
+        self
     }
 
     /// Whether its calls show a user's token.

@@ -16,7 +16,7 @@ impl World {
 
     pub(super) fn access_command(input: &mut Input<'_>) -> Command {
         let server = ReplicaId(input.below(3));
-        match input.below(12) {
+        match input.below(13) {
             0 => Command::RaiseFeatureLevel {
                 level: FeatureLevel(input.pick(0..=FEATURE_LEVEL_MAX.0)),
             },
@@ -41,6 +41,9 @@ impl World {
                     },
                     _ => Decision::Approve,
                 },
+            },
+            12 => Command::Identify {
+                identity: quorate_types::ClusterIdentity(input.u8().into()),
             },
             _ => Command::Access {
                 change: access_change(input),

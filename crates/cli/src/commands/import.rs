@@ -225,11 +225,15 @@ fn key_space(
     login: Option<(&String, &String)>,
 ) -> anyhow::Result<Kv> {
     let mut endpoints = List::all(endpoints);
-    if endpoints.is_empty() {
+    let is_own = endpoints.is_empty();
+    if is_own {
         endpoints = context.endpoints().to_vec();
     }
     let [cacert, cert, key] = files.map(Option::clone);
-    let client = context.client_with(&endpoints, Certificates { cacert, cert, key })?;
+    let mut client = context.client_with(&endpoints, Certificates { cacert, cert, key })?;
+    if is_own {
+        client = context.of_cluster(client);
+    }
     Ok(match login {
         Some((user, password)) => client.kv().with_user(user, password),
         None => client.kv(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use futures_util::FutureExt;
 use futures_util::future::select_all;
-use quorate_server::config::{SnapshotFile, TimingFile, TlsFile};
+use quorate_server::config::{FoundWith, SnapshotFile, TimingFile, TlsFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
@@ -48,6 +48,10 @@ pub(crate) struct ServerArgs {
     /// clients do not connect to port 2379 of that host.
     #[arg(long, value_name = "NAME=HOST:PORT,...")]
     initial_cluster: Option<String>,
+    /// How many founding members it takes to create the cluster. With `all`, servers that have lost
+    /// their disks never create an empty one while another is down [default: majority].
+    #[arg(long, value_name = "all|majority")]
+    found_with: Option<FoundWith>,
     /// Join a running cluster through these client endpoints, as the member that `quorate member
     /// add` created.
     #[arg(long, value_name = "HOST:PORT,...")]
@@ -236,6 +240,7 @@ impl ServerArgs {
             peer_listen: self.peer_listen,
             metrics_listen: self.metrics_listen,
             initial_cluster: self.initial_cluster,
+            found_with: self.found_with,
             join: self.join,
             replace_silent_after_s: self.replace_silent_after_s,
             cluster_token: self.cluster_token,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use quorate_client::kv::revision_of;
 use quorate_server::{BackupCheck, Saved, SavedSummary, read_kept};
-use quorate_types::ClusterEpoch;
+use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
 use serde::Serialize;
 
 use super::server::ServerArgs;
@@ -16,6 +16,8 @@ use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::duration;
 use crate::output::{self, Format};
+
+mod epoch;
 
 const RESTORE_HELP: &str = "\
 Run this once for each server of the new cluster, on its machine, with the same FILE, --epoch and \
@@ -59,8 +61,8 @@ enum Verb {
 struct RestoreArgs {
     /// The snapshot.
     file: PathBuf,
-    /// Epoch of the new cluster; by default the snapshot's plus one. If any restore has used
-    /// that epoch already, choose a higher one.
+    /// Epoch of the new cluster. By default one above the highest that is found: in the snapshot,
+    /// at running servers, in former data directories, and in the record of earlier restores.
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does
@@ -75,6 +77,7 @@ struct RestoreArgs {
 /// Contents of a snapshot, as they are printed.
 #[derive(Serialize)]
 struct Summary {
+    cluster_identity: Option<ClusterIdentity>,
     epoch: u64,
     members: Vec<String>,
     index: u64,
@@ -91,6 +94,7 @@ struct Summary {
 impl Summary {
     fn of(summary: &SavedSummary, file_bytes: u64) -> Self {
         Self {
+            cluster_identity: summary.identity,
             epoch: summary.epoch.0,
             members: summary.members.clone(),
             index: summary.index,
@@ -105,13 +109,14 @@ impl Summary {
         }
     }
 
-    fn lines(&self) -> [String; 7] {
+    fn lines(&self) -> [String; 8] {
         [
             format!(
                 "members      {}; cluster epoch {}",
                 members(&self.members),
                 self.epoch
             ),
+            format!("identity     {}", OrNone(&self.cluster_identity)),
             format!("entry        {} of term {}", self.index, self.term),
             format!("revision     {}", self.revision),
             format!(
@@ -137,7 +142,7 @@ impl SnapshotArgs {
                 let summary = Summary::of(&saved.summary(), bytes);
                 context.done_lines(&summary, summary.lines())
             }
-            Verb::Restore(args) => args.run(context),
+            Verb::Restore(args) => args.run(context).await,
         }
     }
 }
@@ -237,9 +242,25 @@ struct Done {
 }
 
 impl RestoreArgs {
-    fn run(&self, context: &Context) -> anyhow::Result<u8> {
+    async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
         let (saved, _) = read(&self.file)?;
+        let summary = saved.summary();
+        if let Some((found, expected)) = summary.identity.zip(context.identity())
+            && found != expected
+        {
+            let message = format!(
+                "restore: the snapshot is of another cluster: its identity is {found}, but {expected} is expected"
+            );
+            let hint = "nothing was done; check the file, and --cluster-identity";
+            return Err(Failure::usage(message).with_hint(hint).into());
+        }
+        let search = epoch::Search {
+            file: &self.file,
+            saved: &summary,
+            config: &config,
+        };
+        let (epoch, remark) = search.choose(context, self.epoch.map(ClusterEpoch)).await;
         if context.format() == Format::Table {
             output::note(format!(
                 "restoring into `{}` ...",
@@ -251,7 +272,7 @@ impl RestoreArgs {
         let revoked = saved.lease_ttls().filter(|it| *it <= ttl_longest).count();
         let audit_items = saved.audit_items();
         let restored = saved
-            .restore(&config, self.epoch.map(ClusterEpoch), ttl_longest)
+            .restore(&config, Some(epoch), ttl_longest)
             .map_err(|error| {
                 let failure = Failure::new(
                     Code::Conflict,
@@ -259,6 +280,15 @@ impl RestoreArgs {
                 );
                 failure.with_hint("give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's")
             })?;
+        search.record(epoch);
+        if let Some(remark) = remark {
+            output::note(remark);
+        }
+        if summary.identity.is_none() {
+            output::note(
+                "note: the snapshot has no cluster identity, so clients and agents that know one will refuse the restored cluster; see docs/reference/server.md#identity",
+            );
+        }
         if revoked > 0 {
             output::note(format!(
                 "warning: leases of up to {ttl_longest:?} may hold locks that the snapshot lacks, so they cannot be renewed, and their keys are deleted after one TTL. The snapshot has {revoked} of them; their owners must take new leases"

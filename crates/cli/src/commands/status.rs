@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_client::ErrorKind;
 use quorate_client::api::{Role, ServerStatus, VoterTiming, Warning};
+use quorate_client::{ApiErrorKind, ErrorKind};
 use quorate_text::AUTHENTICATION_FAILED;
-use quorate_types::{GroupName, ReplicaId};
+use quorate_types::{ClusterIdentity, GroupName, ReplicaId};
 use serde::Serialize;
 
 use super::approvals::overridden;
@@ -15,7 +15,7 @@ use super::member::find;
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
-use crate::hint::UNREACHABLE;
+use crate::hint::{OTHER_CLUSTER, UNREACHABLE};
 use crate::output::{self, Format, Table};
 
 mod level;
@@ -39,14 +39,24 @@ struct Asked {
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<ServerStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_identity: Option<ClusterIdentity>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<Warning>,
+    /// Whether it is not of the cluster in `--cluster-identity`.
+    #[serde(skip)]
+    is_foreign: bool,
 }
 
 /// The servers that have answered.
 fn statuses(servers: &[Asked]) -> impl Iterator<Item = &ServerStatus> {
     servers.iter().filter_map(|server| server.status.as_ref())
+}
+
+/// Witnesses, and servers that have just started, do not know it.
+fn identity(servers: &[Asked]) -> Option<ClusterIdentity> {
+    servers.iter().find_map(|server| server.cluster_identity)
 }
 
 /// Time limit for each server, so that one that is down does not delay the others' answers.
@@ -56,6 +66,7 @@ const CERTIFICATE_DAYS: u64 = 14;
 
 #[derive(Debug, Serialize)]
 struct Status {
+    cluster_identity: Option<ClusterIdentity>,
     feature_level: Option<Level>,
     servers: Vec<Asked>,
 }
@@ -65,6 +76,7 @@ impl StatusArgs {
         let servers = ask_all(context, !self.only_endpoints).await?;
         match context.format() {
             Format::Json => output::json(&Status {
+                cluster_identity: identity(&servers),
                 feature_level: best(&servers).map(|best| Level::of(best, statuses(&servers))),
                 servers,
             })?,
@@ -146,7 +158,9 @@ async fn gather(
             let is_known = |own: &ServerStatus| {
                 statuses(&asked).any(|other| (other.cluster, other.id) == (own.cluster, own.id))
             };
-            if !one.status.as_ref().is_some_and(is_known) {
+            let identities = one.cluster_identity.zip(identity(&asked));
+            let is_foreign = identities.is_some_and(|(own, first)| own != first);
+            if is_foreign || !one.status.as_ref().is_some_and(is_known) {
                 asked.push(one);
             }
         }
@@ -173,6 +187,11 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
         let failure = Failure::usage("the servers refuse this user's name or password");
         return Err(failure
             .with_hint("check --user and QUORATE_PASSWORD")
+            .into());
+    }
+    if asked.iter().all(|server| server.is_foreign) {
+        return Err(Failure::usage(errors.join("; "))
+            .with_hint(OTHER_CLUSTER)
             .into());
     }
     Err(Failure::new(
@@ -211,23 +230,24 @@ pub(super) async fn all_warnings(context: &Context) -> anyhow::Result<Vec<(Repli
 
 /// Refuses to mix the answers of two clusters.
 fn refuse_two_clusters(asked: &[Asked]) -> anyhow::Result<()> {
-    let answers = || {
-        asked
-            .iter()
-            .filter_map(|one| Some((&one.endpoint, one.status.as_ref()?)))
+    let differ = |cluster_of: fn(&Asked) -> Option<String>| {
+        let mut answers = (asked.iter()).filter_map(|one| Some((&one.endpoint, cluster_of(one)?)));
+        let (first, of) = answers.next()?;
+        let (second, other) = answers.find(|(_, other)| *other != of)?;
+        Some(format!("{first} is of {of}, {second} of {other}"))
     };
-    let Some((first, of)) = answers().next() else {
+    let by_id = differ(|it| Some(format!("cluster {}", it.status.as_ref()?.cluster)));
+    let by_identity = differ(|it| {
+        Some(format!(
+            "the cluster with identity {}",
+            it.cluster_identity?
+        ))
+    });
+    let Some(message) = by_id.or(by_identity) else {
         return Ok(());
     };
-    let Some((second, other)) = answers().find(|(_, status)| status.cluster != of.cluster) else {
-        return Ok(());
-    };
-    let message = format!(
-        "{first} is of cluster {}, {second} of cluster {}",
-        of.cluster, other.cluster
-    );
     Err(Failure::usage(message)
-        .with_hint("name servers of one cluster in --endpoints")
+        .with_hint("name servers of one cluster in --endpoints; `quorate status --only-endpoints` asks no others")
         .into())
 }
 
@@ -242,8 +262,10 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     let mut asked = Asked {
         endpoint,
         status: None,
+        cluster_identity: None,
         error: None,
         warnings: Vec::new(),
+        is_foreign: matches!(&answer, Err(it) if it.api_kind() == Some(ApiErrorKind::OtherCluster)),
     };
     match answer {
         Ok(status) => {
@@ -251,6 +273,7 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
             let warnings = tokio::time::timeout(timeout, client.warnings()).await;
             asked.warnings = warnings.ok().and_then(Result::ok).unwrap_or_default();
             asked.status = Some(status);
+            asked.cluster_identity = client.identity();
         }
         // Here a server answers, and the others would say the same.
         Err(error) if *error.kind() == ErrorKind::Denied => return Err(error.into()),
@@ -303,6 +326,7 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
         best.cluster, best.config_epoch, best.revision
     ))?;
     output::line(Level::of(best, statuses(servers)).line())?;
+    output::lines(identity(servers).map(|it| format!("identity {it}")))?;
     output::lines(best.overrides.iter().map(overridden))?;
     let mut table = Table::new(&[
         "SERVER", "NAME", "ENDPOINT", "ROLE", "TERM", "COMMIT", "APPLIED", "VERSION", "UPTIME",

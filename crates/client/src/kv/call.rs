@@ -3,9 +3,9 @@
 use std::future::Future;
 use std::time::Duration;
 
+use quorate_wire::Channel;
 use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::Kv;

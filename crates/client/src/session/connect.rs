@@ -25,6 +25,8 @@ pub(super) struct Stream {
     pub(super) drift: Option<DriftBound>,
     /// The session's node. Servers of 0.2.0 send neither this nor `drift`.
     pub(super) node: Option<NodeName>,
+    /// Asks this server for the cluster's identity; dropping the stream ends that.
+    pub(super) learning: tokio::task::JoinSet<()>,
 }
 
 /// A server, and its answer.
@@ -71,6 +73,7 @@ pub(super) async fn ask_servers(
     );
     while let Ok(Some((at, answer))) = timeout_at(deadline, asked.next()).await {
         match answer {
+            Err(error) if error.kind == ApiErrorKind::OtherCluster => return (at, Err(error)),
             Err(_) if at != first => {}
             Err(error) if hedge == Hedge::All && error.kind.is_transient() => failure = error,
             answer => return (at, answer),
@@ -102,6 +105,7 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
                 down,
                 drift,
                 node,
+                learning: tokio::task::JoinSet::new(),
             };
             let opened = Opened {
                 session,

@@ -22,6 +22,7 @@ use crate::backoff::{Backoff, request_id};
 use crate::client::Client;
 use crate::clock;
 use crate::error::{Error, ErrorKind};
+use crate::tokens::Floor;
 
 /// Most messages or calls taken in before events are announced, so that a burst costs one pass.
 const BURST_MAX: usize = 512;
@@ -71,6 +72,7 @@ pub(super) struct Driver {
     open_deadline: Instant,
     open_id: RequestId,
     session: Option<(SessionKey, ClusterId)>,
+    floor: Floor,
     ttl: Duration,
     /// The server in use, or the next to try. Wraps around the list.
     at: usize,
@@ -102,6 +104,7 @@ impl Driver {
         let now = Instant::now();
         Self {
             at: client.preferred(),
+            floor: client.tokens.floor(),
             client,
             shared,
             work,
@@ -335,7 +338,7 @@ impl Driver {
         ))
     }
 
-    fn on_opened(&mut self, stream: Stream, opened: Opened) {
+    fn on_opened(&mut self, mut stream: Stream, opened: Opened) {
         if let Some((session, cluster)) = self.session
             && (session, cluster) != (opened.session, opened.cluster)
         {
@@ -350,6 +353,19 @@ impl Driver {
             // Servers that start again from empty disks give out the same keys.
             let message = "the session's key belongs to another node";
             return self.on_refused(ApiError::new(ApiErrorKind::UnknownSession, message));
+        }
+        if own.is_some()
+            && let Err(error) = self.floor.admit(opened.session)
+        {
+            // Only this server may be left from an earlier epoch.
+            if self.failures + 1 < self.client.server_count() {
+                return self.broken(&ApiError::new(ApiErrorKind::Behind, error.to_string()));
+            }
+            return self.open_failed(error);
+        }
+        if self.client.identity().is_none() {
+            let learning = self.client.clone().learn_identity(self.at);
+            stream.learning.spawn(learning);
         }
         let (address, _) = self.client.server(self.at);
         tracing::debug!(
@@ -392,6 +408,9 @@ impl Driver {
             ApiErrorKind::UnknownSession | ApiErrorKind::SessionRevoked
         );
         if self.session.is_some() {
+            if error.kind == ApiErrorKind::OtherCluster {
+                return self.give_up(&error);
+            }
             if is_over {
                 return self.gone();
             }
@@ -445,6 +464,12 @@ impl Driver {
         };
     }
 
+    /// Ends the session although its cluster has not. Events have no room for the reason.
+    fn give_up(&mut self, error: &dyn std::fmt::Display) {
+        tracing::warn!(target: "quorate_client::unreachable", %error, "giving up the session");
+        self.gone();
+    }
+
     fn gone(&mut self) {
         self.shared.session_gone();
         self.closed();
@@ -484,6 +509,9 @@ impl Driver {
     }
 
     fn on_plain(&mut self, down: NodeDown) {
+        if let Err(error) = self.client.tokens.admit(self.floor, &down) {
+            return self.give_up(&error);
+        }
         if let NodeDown::KeptAlive { seq, .. } = &down {
             self.pace.answered(*seq, clock::now());
         }

@@ -2,7 +2,7 @@
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_coord::{Command, State};
-use quorate_types::FeatureLevel;
+use quorate_types::{ClusterIdentity, FeatureLevel};
 
 use crate::level3::{self, apply};
 use crate::values::meta;
@@ -12,14 +12,19 @@ const RAISE: Command = Command::RaiseFeatureLevel {
     level: FeatureLevel(4),
 };
 
+const IDENTIFY: Command = Command::Identify {
+    identity: ClusterIdentity(0x0123_4567_89ab_cdef_fedc_ba98_7654_3210),
+};
+
 pub(crate) fn commands() -> Vec<Command> {
-    vec![RAISE]
+    vec![RAISE, IDENTIFY]
 }
 
 /// The state of level 3, with a value in each part that level 4 adds.
 fn state() -> State {
     let mut state = level3::state();
     apply(&mut state, RAISE).unwrap();
+    apply(&mut state, IDENTIFY).unwrap();
     state
 }
 

@@ -105,6 +105,7 @@ impl State {
             | Command::GrantLease { .. }
             | Command::Alarm { .. }
             | Command::AskForMembers { .. }
+            | Command::Identify { .. }
             | Command::MemberKeys { .. }
             | Command::Elected { .. }
             | Command::OfferSteps { .. }

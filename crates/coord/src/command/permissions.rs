@@ -90,6 +90,7 @@ impl Command {
             | Self::MarkSilent { .. }
             | Self::UnmarkSilent { .. }
             | Self::RaiseFeatureLevel { .. }
+            | Self::Identify { .. }
             | Self::MemberKeys { .. }
             | Self::Elected { .. } => Needs::Nothing,
         }

@@ -193,6 +193,7 @@ impl Command {
             Command::Overload(command) => command.size_bytes(),
             Command::Divergences(command) => command.size_bytes(),
             Command::Audit(command) => command.size_bytes(),
+            Command::Identify { .. } => 16,
             Command::MemberKeys { keys } => keys.len() * 40,
             Command::Elected { votes, .. } => votes.len() * 72,
             Command::CloseSession { .. }

@@ -75,6 +75,7 @@ impl Command {
             | Self::MarkSilent { .. }
             | Self::UnmarkSilent { .. }
             | Self::RaiseFeatureLevel { .. }
+            | Self::Identify { .. }
             | Self::MemberKeys { .. }
             | Self::Elected { .. }
             | Self::OfferSteps { .. }

@@ -92,6 +92,7 @@ impl Growth {
             | Command::RaiseFeatureLevel { .. }
             | Command::AskForMembers { .. }
             | Command::Decide { .. }
+            | Command::Identify { .. }
             | Command::MemberKeys { .. }
             | Command::Elected { .. }
             | Command::ShardMerged { .. }

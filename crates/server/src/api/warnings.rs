@@ -44,6 +44,9 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
         }),
         (full_at.filter(|it| it.elapsed() < FULL_PORT_SHOWN))
             .map(|_| Warning::new("port_full", full.to_owned())),
+        (api.introduction.probation.describe()).map(|it| Warning::new("not_founded", it)),
+        (api.introduction.is_survivor())
+            .then(|| Warning::new("majority_lost", crate::peer::SURVIVOR.to_owned())),
         (api.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),
         api.record.is_damaged.borrow().then(of_audit_damage),
         api.calls

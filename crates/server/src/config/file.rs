@@ -10,8 +10,8 @@ use quorate_types::{DriftBound, FeatureLevel, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CLIENT_PORT, ConfigError, KeySpaceConfig, PEER_PORT, ServerConfig, SnapshotConfig, TlsFiles,
-    key_space, parse_initial_cluster,
+    CLIENT_PORT, ConfigError, FoundWith, KeySpaceConfig, PEER_PORT, ServerConfig, SnapshotConfig,
+    TlsFiles, key_space, parse_initial_cluster,
 };
 
 /// The content of a configuration file, or the same settings from flags and the environment.
@@ -32,6 +32,8 @@ pub struct ConfigFile {
     pub metrics_listen: Option<String>,
     /// `name=host:2380,...`: every founding member, this one included.
     pub initial_cluster: Option<String>,
+    /// `all` or `majority`: how many of them it takes to found the cluster. Default: `majority`.
+    pub found_with: Option<FoundWith>,
     /// `host:2379,...`: client endpoints of the cluster that this server joins, instead of
     /// `initial_cluster`.
     pub join: Option<String>,
@@ -167,6 +169,7 @@ impl ConfigFile {
             peer_listen: over.peer_listen.or(self.peer_listen),
             metrics_listen: over.metrics_listen.or(self.metrics_listen),
             initial_cluster: over.initial_cluster.or(self.initial_cluster),
+            found_with: over.found_with.or(self.found_with),
             join: over.join.or(self.join),
             replace_silent_after_s: over.replace_silent_after_s.or(self.replace_silent_after_s),
             cluster_token: over.cluster_token.or(self.cluster_token),
@@ -224,6 +227,7 @@ impl ConfigFile {
             initial_cluster: parse_initial_cluster(
                 self.initial_cluster.as_deref().unwrap_or_default(),
             )?,
+            found_with: self.found_with.unwrap_or_default(),
             join: self
                 .join
                 .as_deref()

@@ -58,6 +58,7 @@ impl From<&ServerConfig> for ConfigFile {
             peer_listen: Some(config.peer_listen.to_string()),
             metrics_listen: config.metrics_listen.map(|address| address.to_string()),
             initial_cluster: list(&members),
+            found_with: Some(config.found_with),
             join: list(&config.join),
             replace_silent_after_s: Some(config.replace_silent_after.map_or(0, |at| at.as_secs())),
             cluster_token: Some(config.cluster_token.clone()),

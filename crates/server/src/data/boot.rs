@@ -87,6 +87,14 @@ impl SharedDataDir {
         self.change(|open| open.remember_peer(peer, disk))
     }
 
+    /// Whether a peer's disk is recorded.
+    pub(crate) fn has_met(&self, peer: ReplicaId) -> bool {
+        let data_dir = self.0.lock().expect("no holder of this lock panics");
+        data_dir
+            .as_ref()
+            .is_some_and(|it| it.peers().contains_key(&peer))
+    }
+
     /// Marks the directory as that of a removed member, so that it is never started again.
     pub(crate) fn mark_removed(&self, epoch: ConfigEpoch) -> Result<(), StorageError> {
         self.change(|open| open.mark_removed(epoch))

@@ -1,8 +1,8 @@
 //! Saved snapshots: files that servers stream to clients, and from which data directories are
 //! restored.
 //!
-//! A restored cluster is not the one that was saved. It has another epoch, so that servers of the
-//! two refuse each other, and all its numbers are far above those of the old one (protocol, section
+//! A restored cluster keeps its identity, so its clients stay. It has another epoch, so that its
+//! servers refuse the old ones, and all its numbers are far above the old ones (protocol, section
 //! 7; `State::restored`).
 
 use std::io::Write as _;
@@ -17,7 +17,7 @@ use quorate_storage::{
     BackupError, DataDir, Identity, LogOptions, LogStore, RecordFiles, RecordFolder, StorageError,
     Vote, unpack_backup,
 };
-use quorate_types::{ClusterEpoch, ClusterId};
+use quorate_types::{ClusterEpoch, ClusterId, ClusterIdentity};
 
 use crate::clock;
 use crate::config::ServerConfig;
@@ -88,6 +88,8 @@ pub enum SavedError {
 /// A summary of a saved snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedSummary {
+    /// The identity of the saved cluster, which a restore keeps. `None` below feature level 4.
+    pub identity: Option<ClusterIdentity>,
     /// The epoch of the saved cluster.
     pub epoch: ClusterEpoch,
     /// The last log entry in it.
@@ -187,6 +189,7 @@ impl Saved {
     #[must_use]
     pub fn summary(&self) -> SavedSummary {
         SavedSummary {
+            identity: self.state.identity(),
             epoch: epoch_of(&self.state),
             index: self.meta.last.index.0,
             term: self.meta.last.term.0,

@@ -194,13 +194,16 @@ impl Dialler {
         loop {
             let tried = timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await;
             let error = tried.map_or(Some(DialError::Timeout), Result::err);
-            let words = match &error {
-                Some(DialError::WasRefused(words)) => words.as_str(),
-                _ => "",
-            };
             let probation = &self.introduction.probation;
-            if !(probation.is_founder && Introduction::shows_survivor(words)) {
-                probation.note(self.peer, self.introduction.refuses_disk(words));
+            match &error {
+                None => probation.note(self.peer, false),
+                Some(DialError::WasRefused(words)) if self.introduction.refuses_disk(words) => {
+                    probation.note(self.peer, true);
+                }
+                Some(DialError::WasRefused(words)) => {
+                    probation.note_undecided(self.peer, Introduction::shows_survivor(words));
+                }
+                Some(_) => probation.note_undecided(self.peer, false),
             }
             if let Some(error) = &error {
                 self.report(error, said);

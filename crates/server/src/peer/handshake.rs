@@ -10,7 +10,7 @@ use quorate_storage::StorageError;
 use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, FeatureLevel, ReplicaId};
 use tokio::sync::watch;
 
-use super::{LANES, Levels, Probation, lane_name};
+use super::{LANES, Levels, LostDisks, Probation, lane_name};
 use crate::data::boot::SharedDataDir;
 use crate::membership::Known;
 use crate::tls::Names;
@@ -61,6 +61,7 @@ impl Process {
 // A refusal is sent as text, and released servers recognise these parts of it. Do not reword them.
 const OTHER_EPOCH: &str = "the refused server is of cluster epoch";
 const WRONG_MEMBER: &str = "a handshake for member";
+const TOLD_BY_DISK: &str = "; the refusing server has disk ";
 
 fn has_disk(member: ReplicaId) -> String {
     format!("member {member} has disk ")
@@ -101,12 +102,17 @@ pub(crate) enum RefusedPeer {
     #[error("both servers are member {ours}: they run with copies of one data directory")]
     SameMember { ours: ReplicaId },
     #[error(
-        "member {theirs} was removed from this cluster (membership version {epoch}): its id is never used again"
+        "member {theirs} was removed from this cluster (membership version {epoch}): its id is never used again{TOLD_BY_DISK}{disk:016x}"
     )]
     Removed {
         theirs: ReplicaId,
         epoch: ConfigEpoch,
+        disk: u64,
     },
+    #[error(
+        "member {theirs} is new to the refusing server, which has data that most members have lost: it may have joined an empty cluster that those have founded"
+    )]
+    UnknownToSurvivor { theirs: ReplicaId },
     #[error(
         "{}{presented:016x}, but had {known:016x} before: if it lost its data directory, it needs a new id (name and addresses may stay): `quorate member remove {peer}`, then `quorate member add NAME PEER-ADDRESS CLIENT-ADDRESS --promote`, then start it with --join and an empty directory",
         has_disk(*peer)
@@ -142,7 +148,7 @@ impl RefusedPeer {
             Self::OtherOrigin => "other_snapshot",
             Self::SameMember { .. } | Self::Clone { .. } => "same_member",
             Self::Removed { .. } => "removed",
-            Self::DiskChanged { .. } => "disk_changed",
+            Self::DiskChanged { .. } | Self::UnknownToSurvivor { .. } => "disk_changed",
             Self::OlderRelease { .. } => "features",
             Self::OthersCertificate { .. } => "others_certificate",
             Self::Garbage { .. } => "garbage",
@@ -184,6 +190,7 @@ pub(crate) struct Introduction {
     /// The origin of the first restored server that this process has met, which may be itself.
     pub(crate) origin: OnceLock<u64>,
     pub(crate) probation: Probation,
+    pub(crate) lost_disks: LostDisks,
     pub(crate) levels: Arc<Levels>,
     pub(crate) members: watch::Receiver<Arc<Known>>,
     /// Records the disk with which each peer was first seen.
@@ -332,9 +339,16 @@ impl Introduction {
             Some((2, rest)) if rest.len() >= 8 => {
                 let (epoch, text) = rest.split_at(8);
                 let epoch = epoch.try_into().expect("split at eight bytes");
+                let words = words(text);
+                // A member that has lost its disk speaks for another cluster. Releases before 0.4.0
+                // do not name their disks.
+                let disk = words.split_once(TOLD_BY_DISK);
+                if let Some(disk) = disk.and_then(|(_, it)| u64::from_str_radix(it, 16).ok()) {
+                    self.check_disk(peer, disk).await?;
+                }
                 Ok(Answer::Removed {
                     epoch: ConfigEpoch(u64::from_le_bytes(epoch)),
-                    words: words(text),
+                    words,
                 })
             }
             _ => Err(RefusedPeer::Garbage {
@@ -371,6 +385,7 @@ impl Introduction {
             return Err(RefusedPeer::Removed {
                 theirs: theirs.from,
                 epoch,
+                disk: self.disk_id,
             });
         }
         let named = self.members.borrow().named_instead(theirs.from, names);
@@ -387,9 +402,30 @@ impl Introduction {
         Ok(())
     }
 
+    /// Whether the members that still have their disks are no quorum.
+    pub(crate) fn is_survivor(&self) -> bool {
+        (self.lost_disks).leave_no_quorum(&self.members.borrow().configuration)
+    }
+
     /// Refuses a member with another disk than before, since it may have forgotten its votes
-    /// (protocol, section 7).
+    /// (protocol, section 7). A survivor also refuses members that it has never met: their leader
+    /// would overwrite its log.
     async fn check_disk(
+        self: &Arc<Self>,
+        peer: ReplicaId,
+        presented: u64,
+    ) -> Result<(), RefusedPeer> {
+        if self.is_survivor() && !self.data_dir.has_met(peer) {
+            return Err(RefusedPeer::UnknownToSurvivor { theirs: peer });
+        }
+        let compared = self.compare_disk(peer, presented).await;
+        if matches!(compared, Err(RefusedPeer::DiskChanged { .. })) {
+            (self.lost_disks).note(peer, &self.members.borrow().configuration);
+        }
+        compared
+    }
+
+    async fn compare_disk(
         self: &Arc<Self>,
         peer: ReplicaId,
         presented: u64,

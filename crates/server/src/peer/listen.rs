@@ -278,6 +278,8 @@ impl Shared {
                     let read =
                         read.inspect_err(|why| self.refuse_process(theirs.from, address, why));
                     process = Some(read.ok()?);
+                    // A dialler sends this frame only once it has accepted this server's disk.
+                    self.introduction.probation.note(theirs.from, false);
                 }
                 Some(Accepted {
                     stream,

@@ -117,6 +117,7 @@ pub(super) fn start(
             tls: None,
             routes: Routes {
                 router: probes::routes(Arc::clone(&api), running.stop.clone()),
+                api: Arc::clone(&api),
                 gate: None,
                 traces: Arc::clone(&api.calls.traces),
                 admission: Arc::clone(&api.calls.admission),
@@ -219,6 +220,7 @@ fn assemble(
             origin,
         },
         probation,
+        lost_disks: peer::LostDisks::default(),
         levels: Arc::clone(&shared.levels),
         members: membership.clone(),
         data_dir: data_dir.clone(),
@@ -468,7 +470,11 @@ fn first_members(config: &ServerConfig, replica: &Replica, term: Term) -> (Known
     let known = Known::new(Arc::clone(replica.configuration()), members);
     let ids = known.addresses().into_keys();
     let others = ids.filter(|id| term == Term::ZERO && *id != config.own_id());
-    let probation = Probation::new(others.collect(), joined.is_none());
+    let founds_with = joined.is_none().then_some(config.found_with);
+    let probation = Probation::new(others.collect(), founds_with);
+    if let Some(waits) = probation.describe() {
+        tracing::info!("this server waits: {waits}");
+    }
     (known, probation)
 }
 

@@ -355,7 +355,7 @@ async fn the_common_name_of_a_certificate_is_the_user_unless_a_token_says_otherw
         let options = options(&authority.ca(), Some(&files(name)));
         let client = ApiClient::connect(&address, &options).await.unwrap();
         User {
-            channel: client.channel(),
+            channel: client.channel().into_transport(),
             token: None,
         }
     };

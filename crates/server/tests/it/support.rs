@@ -97,6 +97,7 @@ impl Cluster {
                 peer_listen: listeners.peer.local_addr().unwrap(),
                 metrics_listen: None,
                 initial_cluster: members.clone(),
+                found_with: quorate_server::config::FoundWith::Majority,
                 join: Vec::new(),
                 joined: None,
                 replace_silent_after: None,

@@ -235,6 +235,9 @@ impl Step<'_> {
             Command::RaiseFeatureLevel { level } => {
                 (after.feature_level() < *level).then_some("the level is lower")
             }
+            Command::Identify { .. } => {
+                after.identity().is_none().then_some("there is no identity")
+            }
             Command::MemberKeys { keys } => {
                 let recorded = after.members().keys().iter().map(|(id, key)| (*id, *key));
                 (!recorded.eq(keys.iter().copied())).then_some("a key is missing")

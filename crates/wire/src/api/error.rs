@@ -70,10 +70,12 @@ pub enum ApiErrorKind {
     UnknownOutcome,
     /// A bug of the server; the call may have been applied.
     Internal,
+    /// The servers belong to another cluster than the client. Not applied: stop.
+    OtherCluster,
 }
 
 impl ApiErrorKind {
-    /// All kinds.
+    /// All kinds but [`OtherCluster`](Self::OtherCluster): the length is part of a stable type.
     pub const ALL: [Self; 30] = [
         Self::Invalid,
         Self::UnknownGroup,
@@ -141,13 +143,15 @@ impl ApiErrorKind {
             Self::Unreachable => "unreachable",
             Self::UnknownOutcome => "unknown-outcome",
             Self::Internal => "internal",
+            Self::OtherCluster => "other-cluster",
         }
     }
 
     /// The kind with this code, if it is known.
     #[must_use]
     pub fn from_code(code: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.code() == code)
+        let mut kinds = Self::ALL.into_iter().chain([Self::OtherCluster]);
+        kinds.find(|kind| kind.code() == code)
     }
 
     /// Whether a change may have been applied, or may yet be.

@@ -8,7 +8,7 @@ use super::{Convert, Decoded, required_field, same_fields};
 use crate::api::{ApiError, ApiErrorKind};
 use crate::proto;
 
-const CODE_KEY: &str = "quorate-error";
+pub(crate) const CODE_KEY: &str = "quorate-error";
 const RETRY_AFTER_KEY: &str = "quorate-retry-after-ms";
 
 /// The gRPC status of a kind. A definite status means that the call was certainly not applied.
@@ -31,6 +31,7 @@ fn status_code(kind: ApiErrorKind) -> Code {
         | Kind::RequestOutOfOrder
         | Kind::BadTransfer
         | Kind::MembershipRefused
+        | Kind::OtherCluster
         | Kind::NeedsApproval => Code::FailedPrecondition,
         Kind::NewerContract => Code::OutOfRange,
         Kind::Overloaded => Code::ResourceExhausted,

@@ -205,5 +205,5 @@ fn client(config: &ServerConfig, context: &Context) -> anyhow::Result<Client> {
             server_name: None,
         });
     }
-    Ok(context.as_user(Client::lazy(&config.join, options)?))
+    Ok(context.as_user(context.of_cluster(Client::lazy(&config.join, options)?)))
 }

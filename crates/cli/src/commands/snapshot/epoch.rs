@@ -1,0 +1,189 @@
+//! Finds the epoch for a restore. It must be above every epoch in which the cluster has run, or
+//! fencing tokens go back. The snapshot knows only its own.
+//!
+//! All members must choose the same epoch, each on its own machine. So only earlier restores and
+//! directories of the *same* member count: those of the others may belong to this very restore.
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use quorate_server::{SavedSummary, ServerConfig, past_owner};
+use quorate_types::ClusterEpoch;
+
+use crate::commands::status::ASK_MAX;
+use crate::context::Context;
+use crate::output;
+
+/// Lists the restores from the snapshots in its folder, as lines of `CLUSTER EPOCH MEMBER`. It is
+/// hidden, so that scripts do not take it for the newest snapshot.
+const RESTORES: &str = ".quorate-restores";
+
+/// What shows that an epoch is too low.
+struct Evidence {
+    lowest_unused: ClusterEpoch,
+    /// Whether it shows the present. A file may be older than the last restore.
+    is_current: bool,
+    /// Completes "because ...".
+    reason: String,
+}
+
+/// One member's restore of one snapshot.
+pub(super) struct Search<'a> {
+    pub(super) file: &'a Path,
+    pub(super) saved: &'a SavedSummary,
+    pub(super) config: &'a ServerConfig,
+}
+
+impl Search<'_> {
+    /// The epoch to use, and what to tell the operator once it is used.
+    pub(super) async fn choose(
+        &self,
+        context: &Context,
+        given: Option<ClusterEpoch>,
+    ) -> (ClusterEpoch, Option<String>) {
+        let mut found = self.of_servers(context).await;
+        found.extend(self.of_directories());
+        found.extend(self.of_restores());
+        let next = self.saved.epoch.next();
+        let best = (found.into_iter().filter(|it| it.lowest_unused >= next))
+            .max_by_key(|it| (it.lowest_unused, it.is_current));
+        let epoch = given.unwrap_or(best.as_ref().map_or(next, |it| it.lowest_unused));
+        let if_restored = format!(
+            "If the cluster has run in epoch {epoch} or later, fencing tokens go back: then restore all members with a higher --epoch (see docs/guides/snapshots.md#the-epoch)"
+        );
+        let remark = match best {
+            Some(it) if epoch < it.lowest_unused => Some(format!(
+                "warning: fencing tokens may go back in epoch {epoch}, because {}; --epoch {} avoids that",
+                it.reason, it.lowest_unused
+            )),
+            _ if given.is_some() => None,
+            Some(it) if it.is_current => Some(format!(
+                "note: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members",
+                it.reason
+            )),
+            Some(it) => Some(format!(
+                "warning: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members. {if_restored}",
+                it.reason
+            )),
+            None => Some(format!(
+                "warning: cannot find out whether the cluster was restored since this snapshot, and assumed that it was not. {if_restored}"
+            )),
+        };
+        (epoch, remark)
+    }
+
+    /// Asks the new members' addresses, and the endpoints that the operator has named.
+    async fn of_servers(&self, context: &Context) -> Vec<Evidence> {
+        let scheme = if context.has_certificates() {
+            "https"
+        } else {
+            "http"
+        };
+        let members = self.config.initial_cluster.iter();
+        let members = members.map(|it| (format!("{scheme}://{}", it.client_address), false));
+        let named = context
+            .named_endpoints()
+            .iter()
+            .map(|it| (it.clone(), true));
+        let ask = async |(endpoint, is_named): (String, bool)| {
+            let client = context.client_of(std::slice::from_ref(&endpoint)).ok()?;
+            let status = client.status_of_all(ASK_MAX).await.pop()?.1.ok()?;
+            let is_ours = match self.saved.identity.zip(client.identity()) {
+                Some((saved, found)) => saved == found,
+                None => is_named || status.cluster == self.config.cluster_id(),
+            };
+            is_ours.then_some((endpoint, status))
+        };
+        let answers = futures_util::future::join_all(named.chain(members).map(ask)).await;
+        let evidence = answers.into_iter().flatten().map(|(endpoint, status)| {
+            let epoch = status.cluster_epoch;
+            let may_be_fellow = status.cluster == self.config.cluster_id()
+                && status.id != self.config.own_id()
+                && epoch > self.saved.epoch;
+            match may_be_fellow {
+                true => Evidence {
+                    lowest_unused: epoch,
+                    is_current: false,
+                    reason: format!(
+                        "member {} runs in epoch {epoch} and may be part of this restore",
+                        status.id
+                    ),
+                },
+                false => Evidence {
+                    lowest_unused: epoch.next(),
+                    is_current: true,
+                    reason: format!(
+                        "{endpoint} runs in epoch {epoch} (stop it before you start this server)"
+                    ),
+                },
+            }
+        });
+        evidence.collect()
+    }
+
+    /// Looks for this member's former data directories beside the new one.
+    fn of_directories(&self) -> impl Iterator<Item = Evidence> {
+        let entries = std::fs::read_dir(folder_of(&self.config.data_dir));
+        let member = (self.config.cluster_id(), self.config.own_id());
+        entries.into_iter().flatten().filter_map(move |entry| {
+            let path = entry.ok()?.path();
+            let owner = past_owner(&path).filter(|it| (it.cluster, it.member) == member)?;
+            Some(Evidence {
+                lowest_unused: owner.epoch.next(),
+                is_current: false,
+                reason: format!("`{}` has run in epoch {}", path.display(), owner.epoch),
+            })
+        })
+    }
+
+    fn of_restores(&self) -> Option<Evidence> {
+        let path = folder_of(self.file).join(RESTORES);
+        let (text, cluster) = (std::fs::read_to_string(&path).ok()?, self.cluster());
+        let epochs = text.lines().filter_map(|line| {
+            let (epoch, name) = line.strip_prefix(&cluster)?.trim_start().split_once(' ')?;
+            epoch
+                .parse::<u32>()
+                .ok()
+                .filter(|_| name == self.config.name)
+        });
+        let epoch = ClusterEpoch(epochs.max()?.into());
+        Some(Evidence {
+            lowest_unused: epoch.next(),
+            is_current: false,
+            reason: format!("`{}` lists a restore in epoch {epoch}", path.display()),
+        })
+    }
+
+    /// Notes a finished restore for the next one.
+    pub(super) fn record(&self, epoch: ClusterEpoch) {
+        // A pipe has no folder of snapshots.
+        if !self.file.is_file() {
+            return;
+        }
+        let path = folder_of(self.file).join(RESTORES);
+        let line = format!("{} {epoch} {}\n", self.cluster(), self.config.name);
+        let file = std::fs::File::options()
+            .append(true)
+            .create(true)
+            .open(&path);
+        let written =
+            file.and_then(|mut it| it.write_all(line.as_bytes()).and_then(|()| it.sync_all()));
+        if let Err(error) = written {
+            output::note(format!(
+                "note: cannot record this restore in `{}`: {error}; give the next one --epoch {}",
+                path.display(),
+                epoch.next()
+            ));
+        }
+    }
+
+    fn cluster(&self) -> String {
+        let id = || self.config.cluster_id().to_string();
+        self.saved.identity.map_or_else(id, |it| it.to_string())
+    }
+}
+
+fn folder_of(path: &Path) -> PathBuf {
+    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new(".")).to_owned()
+}

@@ -1,0 +1,58 @@
+//! The cluster to which a client belongs. The channels of `quorate-wire` enforce it.
+
+use std::time::Duration;
+
+use quorate_types::ClusterIdentity;
+use quorate_wire::{ApiClient, ExpectedCluster};
+
+use super::{ATTEMPT_MAX, Client, Traffic};
+use crate::backoff::Backoff;
+
+impl Client {
+    /// The same client for the cluster with this identity alone, which `quorate status` shows.
+    /// Without one, a client stays with the first cluster that answers.
+    ///
+    /// Endpoints of other clusters are passed over. If all are, calls fail with
+    /// [`ApiErrorKind::OtherCluster`](crate::ApiErrorKind::OtherCluster), and sessions are lost.
+    #[must_use]
+    pub fn with_identity(self, identity: ClusterIdentity) -> Self {
+        let endpoints = self.endpoints().map(str::to_owned).collect();
+        Self {
+            cluster: ExpectedCluster::new(Some(identity), endpoints),
+            ..self
+        }
+    }
+
+    /// The identity of its cluster, if it was given or a server has told it. Clusters below feature
+    /// level 4 have none.
+    #[must_use]
+    pub fn identity(&self) -> Option<ClusterIdentity> {
+        self.cluster.identity()
+    }
+
+    /// Waits until the [`identity`](Self::identity) is known, for a program that stores it. It
+    /// calls no server: other calls and sessions learn it.
+    pub async fn learned_identity(&self) -> ClusterIdentity {
+        self.cluster.known().await
+    }
+
+    pub(super) fn api(&self, at: usize, traffic: Traffic) -> ApiClient {
+        let api = self.endpoint(at).api(traffic);
+        api.expecting(&self.cluster, at % self.server_count())
+    }
+
+    /// Asks a server until the identity is known. A session's stream may be older than that, since
+    /// a cluster gets it only with a feature level.
+    pub(crate) async fn learn_identity(self, at: usize) {
+        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(30));
+        loop {
+            tokio::time::sleep(backoff.next()).await;
+            if self.identity().is_some() {
+                return;
+            }
+            // Every answer has the identity, even a refusal.
+            let ask = async { self.server_as_user(at).await?.contract(ATTEMPT_MAX).await };
+            drop(tokio::time::timeout(ATTEMPT_MAX, ask).await);
+        }
+    }
+}

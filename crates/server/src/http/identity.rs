@@ -1,0 +1,73 @@
+//! Refuses the calls of clients that expect another cluster, and tells them this one's identity.
+
+use axum::http::HeaderValue;
+use axum::response::Response;
+use quorate_types::ClusterIdentity;
+use quorate_wire::api::{ApiError, ApiErrorKind};
+use quorate_wire::{IDENTITY_HEADER, IDENTITY_UNKNOWN, identity_value};
+
+use super::refusal::json_error;
+use crate::api::ApiState;
+use crate::context::CallContext;
+use crate::policy::{Policy, Tag};
+use crate::witness;
+
+fn own(api: &ApiState) -> Option<ClusterIdentity> {
+    api.publisher.version().state.identity()
+}
+
+/// Adds this cluster's identity to an answer.
+pub(super) fn tell(api: &ApiState, response: &mut Response) {
+    let value = identity_value(own(api));
+    response.headers_mut().insert(&IDENTITY_HEADER, value);
+}
+
+/// Checks the header of a request.
+pub(super) async fn check(
+    api: &ApiState,
+    policy: &Policy,
+    value: &HeaderValue,
+) -> Result<(), ApiError> {
+    if value == IDENTITY_UNKNOWN {
+        return Ok(());
+    }
+    let expected: ClusterIdentity = (value.to_str().unwrap_or_default().parse())
+        .map_err(|error| ApiError::invalid(format!("header `{IDENTITY_HEADER}`: {error}")))?;
+    if own(api).is_none() {
+        // Operators must see a server that cannot tell, and change nothing by that.
+        let is_diagnosis = policy.has(Tag::Diagnosis);
+        if is_diagnosis && api.role.borrow().leader.is_none() {
+            return Ok(());
+        }
+        if let Err(error) = Box::pin(catch_up(api)).await {
+            return if is_diagnosis { Ok(()) } else { Err(error) };
+        }
+    }
+    let found = match own(api) {
+        Some(own) if own == expected => return Ok(()),
+        Some(own) => format!("its identity is {own}"),
+        None => "it has no identity yet".to_owned(),
+    };
+    let message =
+        format!("this server belongs to another cluster: {found}, but {expected} is expected");
+    Err(ApiError::new(ApiErrorKind::OtherCluster, message))
+}
+
+/// A server that has just started or joined may not have applied the entry with the identity.
+async fn catch_up(api: &ApiState) -> Result<(), ApiError> {
+    witness::refusal(api).map_or(Ok(()), Err)?;
+    let read = async { api.read_index(&CallContext::NONE).await };
+    let has_identity = |_: &_| own(api).is_some();
+    let read = api.contact.unless(has_identity, read).await;
+    read.transpose().map(drop)
+}
+
+/// A refusal as a whole response.
+pub(super) fn response(error: ApiError, is_grpc: bool) -> Response {
+    let status = quorate_wire::refusal(error);
+    if is_grpc {
+        return status.into_http();
+    }
+    let quoted = serde_json::Value::from(status.message()).to_string();
+    json_error(status.code(), &quoted)
+}
