@@ -89,7 +89,6 @@ spec:
             - {name: QUORATE_FOUND_WITH, value: all}
             # For a pod that was removed and added again, after it lost its volume.
             - {name: QUORATE_JOIN, value: "http://quorate.$(NAMESPACE).svc:2379"}
-            # A subdirectory, because some file systems keep files in the volume's root.
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate/data}
             - {name: QUORATE_CLIENT_LISTEN, value: "0.0.0.0:2379"}
             - {name: QUORATE_PEER_LISTEN, value: "0.0.0.0:2380"}

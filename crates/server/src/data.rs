@@ -2,6 +2,7 @@
 //! majority.
 
 pub(crate) mod boot;
+pub(crate) mod presence;
 pub(crate) mod recover;
 pub(crate) mod rescued_log;
 pub(crate) mod saved;

@@ -24,11 +24,12 @@ use rustix::fs::FlockOperation;
 
 use crate::StorageError;
 use crate::bytes::Reader;
-use crate::disk::{Disk, DiskFile, OsDisk, read_durable};
+use crate::disk::{Disk, DiskFile, OsDisk, has_left, is_gone, read_durable};
 use crate::log::{FileLog, LogOptions};
 use crate::log_store::Recovered;
 use crate::marks::{self, Mark};
 use crate::snapshot_store::SnapshotStore;
+use crate::volume::belongs_to_volume;
 
 const FORMAT: u32 = 1;
 /// Identities of restored clusters have this format, so that releases without epochs refuse them.
@@ -62,7 +63,7 @@ pub struct DataDir {
     identity: Identity,
     is_new: bool,
     peers: BTreeMap<ReplicaId, u64>,
-    _lock: File,
+    lock: File,
 }
 
 impl DataDir {
@@ -122,7 +123,7 @@ impl DataDir {
             identity,
             is_new: false,
             peers,
-            _lock: lock,
+            lock,
         })
     }
 
@@ -132,7 +133,7 @@ impl DataDir {
             identity,
             is_new: true,
             peers: BTreeMap::new(),
-            _lock: lock,
+            lock,
         };
         dir.clear_unfinished()?;
         // Before the identity, which then proves that there was a log.
@@ -168,7 +169,8 @@ impl DataDir {
         let entries = fs::read_dir(self.path()).and_then(Iterator::collect::<io::Result<Vec<_>>>);
         for entry in entries.map_err(|e| StorageError::io("list", &self.shown(), e))? {
             let name = entry.file_name().to_string_lossy().into_owned();
-            if !["log", "snapshots", LOCK, "identity.tmp", "lost+found"].contains(&name.as_str()) {
+            let is_ours = ["log", "snapshots", LOCK, "identity.tmp"].contains(&name.as_str());
+            if !is_ours && !belongs_to_volume(&name) {
                 return Err(foreign(name));
             }
         }
@@ -176,7 +178,8 @@ impl DataDir {
         if let Some(found) = snapshots
             .list()
             .map_err(|e| StorageError::io("list", "snapshots", e))?
-            .first()
+            .iter()
+            .find(|name| !belongs_to_volume(name))
         {
             return Err(foreign(format!("snapshots/{found}")));
         }
@@ -184,7 +187,8 @@ impl DataDir {
         if log
             .list()
             .map_err(|e| StorageError::io("list", "log", e))?
-            .is_empty()
+            .iter()
+            .all(|name| belongs_to_volume(name))
         {
             return Ok(());
         }
@@ -218,6 +222,21 @@ impl DataDir {
     #[must_use]
     pub fn path(&self) -> &Path {
         self.disk.path()
+    }
+
+    /// Checks that the path still leads to this directory, and that its parts are there.
+    ///
+    /// # Errors
+    /// [`StorageError::Deleted`]: stop, and show its hint.
+    pub fn check_present(&self) -> Result<(), StorageError> {
+        let is_missing =
+            |part: &&str| fs::metadata(self.path().join(part)).is_err_and(|error| is_gone(&error));
+        let missing = [IDENTITY, "log", "snapshots"].into_iter().find(is_missing);
+        let replaced = || has_left(&self.lock, &self.path().join(LOCK)).then_some(LOCK);
+        match missing.or_else(replaced) {
+            Some(file) => Err(StorageError::Deleted { file: file.into() }),
+            None => Ok(()),
+        }
     }
 
     /// Opens the log, which must exist.
@@ -745,6 +764,59 @@ mod tests {
             matches!(&error, StorageError::IdentityMissing { found, .. } if found == "holiday.jpg"),
             "{error}"
         );
+    }
+
+    #[test]
+    fn entries_of_a_new_volume_are_no_data_and_stay() {
+        let (_keep, path) = temporary();
+        let folders = ["lost+found", ".snapshot", ".zfs", "#recycle", "@eaDir"];
+        let files = ["aquota.user", ".DS_Store", "snapshots/.keep", "log/.keep"];
+        for folder in folders.iter().chain(&["log/lost+found", "snapshots"]) {
+            fs::create_dir_all(path.join(folder)).unwrap();
+        }
+        for file in files {
+            fs::write(path.join(file), "x").unwrap();
+        }
+        let dir = DataDir::open_or_create(&path, MINE).unwrap();
+        dir.open_log(LogOptions::small()).unwrap();
+        dir.open_snapshots().unwrap();
+        assert!(dir.is_new());
+        let mut entries = folders.iter().chain(&files);
+        assert!(entries.all(|name| path.join(name).exists()));
+    }
+
+    #[test]
+    fn no_sync_succeeds_in_a_directory_that_is_gone() {
+        let replace = |path: &Path| {
+            let old = path.with_extension("old");
+            fs::rename(path, &old).unwrap();
+            let mut copy = std::process::Command::new("cp");
+            assert!(
+                copy.arg("-a")
+                    .args([&old, path])
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+        };
+        let accidents: [fn(&Path); 4] = [
+            |path| fs::remove_dir_all(path).unwrap(),
+            |path| fs::remove_dir_all(path.join("log")).unwrap(),
+            |path| fs::rename(path, path.with_extension("old")).unwrap(),
+            replace,
+        ];
+        for accident in accidents {
+            let (_keep, path) = temporary();
+            let dir = DataDir::open_or_create(&path, MINE).unwrap();
+            let (mut log, _) = dir.open_log(LogOptions::small()).unwrap();
+            dir.check_present().unwrap();
+            accident(&path);
+            let (term, voted_for) = (Term(1), None);
+            log.save_vote(Vote { term, voted_for }).unwrap();
+            for error in [log.sync(), dir.check_present()].map(Result::unwrap_err) {
+                assert!(matches!(error, StorageError::Deleted { .. }), "{error}");
+            }
+        }
     }
 
     #[test]

@@ -5,12 +5,13 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Advice, Mode, OFlags};
+use rustix::fs::{Advice, AtFlags, CWD, Mode, OFlags, StatxFlags};
+use rustix::io::Errno;
 
 use crate::StorageError;
 
@@ -89,6 +90,12 @@ pub trait Disk: Clone + Send {
     /// # Errors
     /// `NotFound`, or any other I/O error.
     fn open(&self, name: &str) -> io::Result<Self::File>;
+
+    /// Whether an open file was deleted, moved or replaced since it had this name. Writes to such a
+    /// file succeed, but no restart finds them. Only a real directory can be changed by others.
+    fn has_lost(&self, _file: &Self::File, _name: &str) -> bool {
+        false
+    }
 
     /// Renames a file, atomically replacing the target.
     ///
@@ -221,6 +228,41 @@ fn open_dir(path: &Path) -> io::Result<OwnedFd> {
     )?)
 }
 
+/// Whether an error proves that a path leads nowhere. Others, such as a missing permission, do not.
+pub(crate) fn is_gone(error: &io::Error) -> bool {
+    use io::ErrorKind::{NotADirectory, NotFound, StaleNetworkFileHandle};
+    matches!(
+        error.kind(),
+        NotFound | NotADirectory | StaleNetworkFileHandle
+    )
+}
+
+/// Whether a path no longer leads to an open file.
+pub(crate) fn has_left(file: &File, path: &Path) -> bool {
+    let open = inode(file.as_fd(), Path::new(""), AtFlags::EMPTY_PATH);
+    match (open, inode(CWD, path, AtFlags::empty())) {
+        (Ok(open), Ok(named)) => open != named,
+        (Err(error), _) | (_, Err(error)) => is_gone(&error),
+    }
+}
+
+/// A file's device and inode.
+fn inode(from: BorrowedFd<'_>, path: &Path, flags: AtFlags) -> io::Result<(u64, u64)> {
+    // `stat` also reads the times, which makes Linux 6.13 and later update the inode at the next
+    // write. It only stands in where a sandbox forbids `statx`.
+    match rustix::fs::statx(from, path, flags, StatxFlags::INO) {
+        Ok(found) => {
+            let device = rustix::fs::makedev(found.stx_dev_major, found.stx_dev_minor);
+            Ok((device, found.stx_ino))
+        }
+        Err(Errno::NOSYS) => {
+            let found = rustix::fs::statat(from, path, flags)?;
+            Ok((found.st_dev, found.st_ino))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Gives a file that root has made to the user of its directory, who must be able to open it.
 pub fn inherit_owner(path: &Path) {
     if rustix::process::geteuid().is_root()
@@ -250,6 +292,10 @@ impl Disk for OsDisk {
                 .write(true)
                 .open(self.dir.path.join(name))?,
         ))
+    }
+
+    fn has_lost(&self, file: &OsFile, name: &str) -> bool {
+        has_left(&file.0, &self.dir.path.join(name))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

@@ -60,6 +60,12 @@ pub enum StorageError {
     /// The directory must have a log, but has none.
     #[error("no log in a data directory that had one; {REPLACE_MEMBER}")]
     LogMissing,
+    /// Somebody else removed the open data directory, or a part that a start needs.
+    #[error("`{file}` was deleted, moved or replaced while the server ran")]
+    Deleted {
+        /// The missing part, relative to the data directory.
+        file: String,
+    },
     /// A newer release wrote this file.
     #[error("`{file}` has format {found}, this release reads up to {supported}")]
     NewerFormat {
@@ -202,6 +208,9 @@ impl StorageError {
                 Some("check permissions, the disk and the kernel log, then start the server again")
             }
             Self::Rotten { .. } | Self::LogMissing => Some(REPLACE_MEMBER),
+            Self::Deleted { .. } => Some(
+                "if the data directory was moved or unmounted, put it back and start the server again; if it was deleted, replace the member, or restore a snapshot if there is no other: see docs/reference/errors.md",
+            ),
             Self::NewerFormat { .. } => Some("start the release that wrote it, or a newer one"),
             Self::InUse { .. } => {
                 Some("stop the other process, or give this server its own data directory")

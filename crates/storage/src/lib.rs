@@ -25,6 +25,7 @@ mod scrub;
 mod sim_disk;
 mod snapshot_file;
 mod snapshot_store;
+mod volume;
 
 pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_backup};
 pub use data_dir::{DataDir, Identity, past_owner};
@@ -40,3 +41,4 @@ pub use record_tree::MISSING_HASH;
 pub use scrub::{Damage, Scrub};
 pub use sim_disk::{FaultCounts, SimDisk, SimFile};
 pub use snapshot_store::{SnapshotMeta, SnapshotStore};
+pub use volume::belongs_to_volume;

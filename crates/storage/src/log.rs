@@ -397,6 +397,10 @@ impl<D: Disk> FileLog<D> {
             current.write(slot, &marker)?;
         }
         current.sync()?;
+        if self.disk.has_lost(&current.file, &current.name) {
+            let file = format!("log/{}", current.name);
+            return Err(StorageError::Deleted { file });
+        }
         current.end = end;
         current.index_max = current.index_max.max(self.given_index_max);
         self.number = place.number;

@@ -294,6 +294,7 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     let mut new = cluster.moved();
     let volume = at("volume");
     std::fs::create_dir_all(volume.join("lost+found")).unwrap();
+    std::fs::create_dir_all(volume.join(".snapshot")).unwrap();
     symlink(&volume, at("mounted")).unwrap();
     new.place(0, &at("mounted"));
     let restore = |file: &str| {
@@ -312,6 +313,7 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     assert_eq!(
         names,
         [
+            ".snapshot",
             "identity",
             "log",
             "lost+found",

@@ -105,6 +105,10 @@ impl SharedDataDir {
         self.change(|open| open.mark_differs(index))
     }
 
+    pub(crate) fn check_present(&self) -> Result<(), StorageError> {
+        self.change(|open| open.check_present())
+    }
+
     /// Releases the directory, so that it can be locked again.
     pub(crate) fn close(&self) {
         self.0.lock().expect("no holder of this lock panics").take();

@@ -452,7 +452,9 @@ fn fs_entries(path: &Path) -> Result<usize, SavedError> {
             let names = entries
                 .filter_map(Result::ok)
                 .map(|entry| entry.file_name());
-            let others = names.filter(|name| name != "lost+found" && name != RESTORING);
+            let others = names.filter(|name| {
+                name != RESTORING && !quorate_storage::belongs_to_volume(&name.to_string_lossy())
+            });
             Ok(others.count())
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),

@@ -176,7 +176,8 @@ impl Maintenance for Etcd {
             .is_none()
             .then(|| "etcdserver: no leader".to_owned());
         let alarms = version.state.alarms().map(alarm_text);
-        let size = signed(store.size_bytes());
+        // etcd's file is never empty, and etcdctl divides by its size.
+        let size = signed(store.size_bytes().max(1));
         Ok(Response::new(pb::StatusResponse {
             header: Some(pb::ResponseHeader {
                 raft_term: status.term.0,

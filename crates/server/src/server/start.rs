@@ -23,6 +23,7 @@ use crate::api::{ApiState, Calls, ttl_ms_min_safe};
 use crate::config::ServerConfig;
 use crate::contact::{self, Contact};
 use crate::data::boot::Booted;
+use crate::data::presence::stop_when_deleted;
 use crate::etcd::{self, Etcd};
 use crate::history::{self, History};
 use crate::http::{self, ClientListener, Clients, Routes};
@@ -104,6 +105,8 @@ pub(super) fn start(
     serve_peers(parts, into_tokio(listeners.peer)?, limits.handshakes);
     let listener = into_tokio(listeners.client)?;
     let etcd = spawn_tasks(config, &api, Arc::clone(&running.refresh));
+    let data_dir = running.data_dir.clone();
+    tokio::spawn(stop_when_deleted(data_dir, running.stop.clone()));
     if let Some(address) = config.metrics_listen {
         let bound = TcpListener::bind(address).map_err(|source| StartError::Listen {
             whom: "probes",

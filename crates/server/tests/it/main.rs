@@ -9,6 +9,7 @@ mod apply_panic;
 mod auth;
 mod auth_recipes;
 mod bypasses;
+mod deleted;
 mod elect;
 mod election;
 mod etcd;
