@@ -126,6 +126,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses a server: {{ $labels.reason }}."
+      - alert: QuoratePeerTlsPending
+        expr: quorate_peer_tls_pending == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has certificates, but still accepts plaintext from other servers."
       - alert: QuorateCertificateEnds
         expr: quorate_certificate_left_seconds < 14 * 86400
         for: 1m

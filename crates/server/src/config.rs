@@ -412,6 +412,11 @@ impl ServerConfig {
         Ok(())
     }
 
+    /// Whether the operator accepts plaintext on the peer port.
+    pub(crate) fn allows_plaintext_peers(&self) -> bool {
+        self.insecure || is_loopback(self.peer_listen.ip())
+    }
+
     /// The timing until a leader has measured its voters: slow enough for servers on two
     /// continents.
     pub(crate) fn initial_timing(&self) -> Timing {

@@ -171,6 +171,8 @@ metrics! {
         "Time to encode and save one snapshot.";
     peer_connections: Gauge = "quorate_peer_connections",
         "Open connections to peers, three to each.";
+    peer_tls_pending: Gauge = "quorate_peer_tls_pending",
+        "1 while the peer port has certificates, but still accepts plaintext.";
     http_connections: Gauge = "quorate_client_connections", "Open connections on the client port.";
     http_buffer_bytes: Gauge = "quorate_client_buffer_bytes",
         "Memory in the buffers of all client connections.";

@@ -26,6 +26,7 @@ mod path;
 mod probation;
 mod pulse;
 mod stream;
+pub(crate) mod tls_rollout;
 mod trouble;
 
 pub(crate) use dial::{Dialler, dial_forever};

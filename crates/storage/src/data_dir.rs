@@ -1,6 +1,7 @@
 //! One member's data directory: its identity, its lock, and the disk ids of the member's peers.
 //!
-//! Owns: the files `identity`, `peers`, `key` and `lock`, and the subdirectories of log and snapshots.
+//! Owns: the files `identity`, `peers`, `key`, `plaintext` and `lock`, and the subdirectories of log
+//! and snapshots.
 //! Deliberately absent: their contents; whether a cluster may be bootstrapped.
 //!
 //! A new directory gets its log first and its identity last. So if there is an identity but no log,
@@ -38,6 +39,8 @@ const IDENTITY: &str = "identity";
 const PEERS: &str = "peers";
 const LOCK: &str = "lock";
 const KEY: &str = "key";
+/// An empty file.
+const PLAINTEXT: &str = "plaintext";
 const IDENTITY_MAGIC: &[u8; 8] = b"quor-id\n";
 const PEERS_MAGIC: &[u8; 8] = b"quorpeer";
 const KEY_MAGIC: &[u8; 8] = b"quor-key";
@@ -316,6 +319,27 @@ impl DataDir {
                 Ok(())
             }
         }
+    }
+
+    /// Whether the member has run without TLS to its peers, and has not yet used it with all.
+    #[must_use]
+    pub fn has_plaintext_peers(&self) -> bool {
+        self.path().join(PLAINTEXT).exists()
+    }
+
+    /// Durably sets what [`has_plaintext_peers`](Self::has_plaintext_peers) returns.
+    ///
+    /// # Errors
+    /// [`StorageError`]: stop, and show its hint.
+    pub fn set_plaintext_peers(&mut self, has_any: bool) -> Result<(), StorageError> {
+        let (op, changed) = match (self.has_plaintext_peers(), has_any) {
+            (false, true) => ("create", self.disk.create(PLAINTEXT).map(drop)),
+            (true, false) => ("remove", self.disk.remove(PLAINTEXT)),
+            _ => return Ok(()),
+        };
+        changed.map_err(|e| StorageError::io(op, PLAINTEXT, e))?;
+        let synced = self.disk.sync_dir();
+        synced.map_err(|e| StorageError::sync("data directory", e))
     }
 
     /// The secret from which the member's key is made. The first call stores `new`, readable by its

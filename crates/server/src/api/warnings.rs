@@ -27,6 +27,7 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
     let damaged_at = api.metrics.scrub_damaged_at.load_full();
     let full = "its client port is full, so it closes new connections; raise its limit of open files, or of memory";
     let full_at = api.metrics.http_full_at.load_full();
+    let known = std::sync::Arc::clone(&api.membership.borrow());
     let warnings = [
         (status.state_differs).then(|| Warning::new("state_differs", differs.to_owned())),
         (damaged_at.filter(|it| it.elapsed() < DAMAGE_SHOWN))
@@ -48,6 +49,8 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
         (api.introduction.is_survivor())
             .then(|| Warning::new("majority_lost", crate::peer::SURVIVOR.to_owned())),
         (api.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),
+        (api.introduction.tls_rollout.describe(api.own, &known))
+            .map(|it| Warning::new("peer_tls_pending", it)),
         api.record.is_damaged.borrow().then(of_audit_damage),
         api.calls
             .traces

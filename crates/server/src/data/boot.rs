@@ -105,6 +105,10 @@ impl SharedDataDir {
         self.change(|open| open.mark_differs(index))
     }
 
+    pub(crate) fn forget_plaintext_peers(&self) -> Result<(), StorageError> {
+        self.change(|open| open.set_plaintext_peers(false))
+    }
+
     pub(crate) fn check_present(&self) -> Result<(), StorageError> {
         self.change(|open| open.check_present())
     }
@@ -120,6 +124,8 @@ pub(crate) struct Booted {
     pub(crate) disk_id: u64,
     /// The digest of the state from which the directory was restored; 0 if it was not.
     pub(crate) origin: u64,
+    /// Whether the member has run without TLS to its peers, and has not yet used it with all.
+    pub(crate) has_plaintext_peers: bool,
     /// This member's key.
     pub(crate) key: MemberKey,
     pub(crate) epoch: ClusterEpoch,
@@ -151,7 +157,10 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
         disk: clock::random_u64().map_err(BootError::Random)?,
         epoch: config.cluster_epoch(),
     };
-    let data_dir = DataDir::open_or_create(&config.data_dir, identity)?;
+    let mut data_dir = DataDir::open_or_create(&config.data_dir, identity)?;
+    if config.peer_tls.is_none() {
+        data_dir.set_plaintext_peers(true)?;
+    }
     let identity = data_dir.identity();
     let seed = clock::random_bytes().map_err(BootError::Random)?;
     let key = MemberKey::from_seed(&data_dir.key_seed(seed)?);
@@ -180,6 +189,7 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
         voted_for: recovered.vote.voted_for,
     };
     Ok(Booted {
+        has_plaintext_peers: data_dir.has_plaintext_peers(),
         data_dir: SharedDataDir::new(data_dir),
         disk_id: identity.disk,
         origin: super::saved::origin_in(&config.data_dir),

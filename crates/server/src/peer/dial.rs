@@ -57,6 +57,8 @@ const ASK_IDLE: Duration = Duration::from_secs(10);
 const ASK_IDLE_YOUNG: Duration = Duration::from_millis(500);
 /// A peer that was only paused answers on both connections, and the old one has calls in it.
 const LAST_CHANCE: Duration = Duration::from_millis(50);
+/// How often a connection that fell back to plaintext tries TLS again.
+const TRY_TLS_AGAIN: Duration = Duration::from_secs(1);
 const MESSAGES_PER_WRITE: usize = 64;
 /// A write ends at this size, even if more messages wait.
 const WRITE_BYTES: usize = 1024 * 1024;
@@ -89,6 +91,8 @@ enum DialError {
 /// A connection after the handshake.
 struct Connection {
     stream: Box<dyn Stream>,
+    /// Whether it is in plaintext although this server has certificates.
+    is_fallback: bool,
     /// Whether the peer answers liveness questions; older releases do not.
     answers: bool,
     /// The highest feature level that the peer supports.
@@ -248,7 +252,49 @@ impl Dialler {
         }
     }
 
+    /// Makes one attempt. While TLS is being turned on, it falls back to plaintext.
     async fn connect(&self, is_reached: &AtomicBool) -> Result<Connection, DialError> {
+        let rollout = &self.introduction.tls_rollout;
+        match self.connect_with(self.tls.as_deref(), is_reached).await {
+            Err(DialError::Io(_)) if rollout.allows_plaintext() => {
+                self.connect_with(None, is_reached).await
+            }
+            connected => connected,
+        }
+    }
+
+    /// Replaces a connection that fell back to plaintext, once TLS works or is required.
+    async fn upgrade(&self) -> Ended {
+        let trying = async {
+            let (mut said, is_reached) = (String::new(), AtomicBool::new(false));
+            loop {
+                sleep(TRY_TLS_AGAIN).await;
+                let tried = self.connect_with(self.tls.as_deref(), &is_reached);
+                let error = match timeout(CONNECT_TIMEOUT, tried).await {
+                    Ok(Ok(connection)) => return connection,
+                    Ok(Err(DialError::Io(error))) if is_ambiguous(&error) => {
+                        "it closes the connection, as a server without `peer_tls` does".to_owned()
+                    }
+                    Ok(Err(error)) => error.to_string(),
+                    Err(_) => DialError::Timeout.to_string(),
+                };
+                if self.lane == Lane::Vital && said != error {
+                    tracing::warn!(peer = self.peer.0, %error, "TLS does not work with a peer yet: using plaintext");
+                    said = error;
+                }
+            }
+        };
+        tokio::select! {
+            better = trying => Ended::Replaced(better),
+            () = self.introduction.tls_rollout.over() => Ended::Lost(io::Error::other("plaintext is no longer allowed")),
+        }
+    }
+
+    async fn connect_with(
+        &self,
+        tls: Option<&Port>,
+        is_reached: &AtomicBool,
+    ) -> Result<Connection, DialError> {
         let tcp = connect_any(&quorate_wire::resolve(&self.address).await?).await?;
         is_reached.store(true, Ordering::Relaxed);
         listen::configure(&tcp)?;
@@ -258,7 +304,7 @@ impl Dialler {
             drop(socket2::SockRef::from(&tcp).set_tcp_user_timeout(Some(WRITE_TIMEOUT)));
         }
         let mut names = Names::default();
-        let mut stream: Box<dyn Stream> = match &self.tls {
+        let mut stream: Box<dyn Stream> = match tls {
             Some(tls) => {
                 let host = crate::config::host_of(&self.address).trim_matches(['[', ']']);
                 let name = ServerName::try_from(host.to_owned())
@@ -290,8 +336,10 @@ impl Dialler {
                     write_hello(&mut *stream, &self.introduction.process.to_bytes()).await?;
                     self.introduction.check_origin(theirs)?;
                 }
+                (self.introduction.tls_rollout).note_dialled(self.peer, tls.is_some());
                 Ok(Connection {
                     stream,
+                    is_fallback: tls.is_none() && self.tls.is_some(),
                     answers: format >= FORMAT_OF_QUESTIONS,
                     level,
                     process: process.map(|it| it.incarnation),
@@ -344,6 +392,7 @@ impl Dialler {
         }
         let Connection {
             stream,
+            is_fallback,
             answers,
             level,
             process,
@@ -356,6 +405,7 @@ impl Dialler {
                 error = self.read_forever(reader, &pulse, answers) => Ended::Lost(error),
                 better = self.replace(&pulse, random), if is_vital && answers => Ended::Replaced(better),
                 better = self.verify(process), if is_vital => Ended::Replaced(better),
+                ended = self.upgrade(), if is_fallback => ended,
                 () = self.path.renewed_since(renewals), if !is_vital => Ended::Renewed,
                 // Reconnecting gives both sides the reason for the refusal.
                 () = self.introduction.levels.above(level) => Ended::Lost(io::Error::other("the peer runs an older release than the cluster requires")),

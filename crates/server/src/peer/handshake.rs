@@ -199,6 +199,7 @@ pub(crate) struct Introduction {
     pub(crate) disks: Mutex<BTreeMap<ReplicaId, u64>>,
     /// The names in each peer's most recent certificate.
     pub(crate) certificates: Mutex<BTreeMap<ReplicaId, Names>>,
+    pub(crate) tls_rollout: super::tls_rollout::TlsRollout,
 }
 
 impl Introduction {

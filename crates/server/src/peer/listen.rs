@@ -39,6 +39,8 @@ const CLONE_PAUSE: Duration = Duration::from_secs(2);
 /// Such segments fit IPv6's least MTU. A tunnel that drops larger ones would pass a leader's
 /// heartbeats but not its entries.
 const SEGMENT_BYTES: u32 = 1_200;
+/// The first byte of a TLS connection.
+const TLS_HANDSHAKE: u8 = 0x16;
 /// Minimum time between two log lines for the same reason of refusal.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -146,6 +148,9 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
             let Some(accepted) = accepted.begun(shared.peers.memory.report()).await else {
                 return;
             };
+            if accepted.is_fallback && !shared.introduction.tls_rollout.allows_plaintext() {
+                return;
+            }
             let (place, level) = ((accepted.peer, accepted.lane), accepted.level);
             let path = shared.peers.path(accepted.peer);
             if let Some((path, process)) = path.as_ref().zip(accepted.process)
@@ -167,6 +172,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 let peer = accepted.peer;
                 shared.inbox.push(Input::PeerConnected { peer });
             }
+            let is_fallback = accepted.is_fallback;
             let reader = peering.spawn(Arc::clone(&shared).read(accepted));
             let _abort_on_drop = AbortOnDrop(reader.abort_handle());
             let before = shared
@@ -182,6 +188,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 // The peer has to reconnect, and then learns why it is refused.
                 () = shared.removed(place.0) => {}
                 () = shared.introduction.levels.above(level) => {}
+                () = shared.introduction.tls_rollout.over(), if is_fallback => {}
             }
             drop(visit);
         });
@@ -191,6 +198,8 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
 /// A connection after the handshake.
 struct Accepted {
     stream: Box<dyn Stream>,
+    /// Whether it is in plaintext although this server has certificates.
+    is_fallback: bool,
     peer: ReplicaId,
     lane: Lane,
     /// Whether the dialler sends liveness questions.
@@ -238,7 +247,12 @@ impl Shared {
     async fn introduce(&self, tcp: TcpStream, address: SocketAddr) -> Option<Accepted> {
         configure(&tcp).ok()?;
         let mut names = Names::default();
-        let mut stream: Box<dyn Stream> = match &self.tls {
+        let mut first = [0];
+        tcp.peek(&mut first).await.ok()?;
+        let rollout = &self.introduction.tls_rollout;
+        let is_fallback = first != [TLS_HANDSHAKE] && rollout.allows_plaintext();
+        let tls = self.tls.as_ref().filter(|_| !is_fallback);
+        let mut stream: Box<dyn Stream> = match tls {
             Some(tls) => match tls.acceptor().accept(tcp).await {
                 Ok(stream) => {
                     names = Names::of(stream.get_ref().1.peer_certificates());
@@ -250,6 +264,11 @@ impl Shared {
                     return None;
                 }
             },
+            // No refusal: a peer that has just got certificates falls back to plaintext.
+            None if first == [TLS_HANDSHAKE] => {
+                tracing::debug!(%address, "a peer offers TLS, but `peer_tls` is not set");
+                return None;
+            }
             None => Box::new(tcp),
         };
         let frame = match read_hello(&mut *stream).await {
@@ -281,8 +300,12 @@ impl Shared {
                     // A dialler sends this frame only once it has accepted this server's disk.
                     self.introduction.probation.note(theirs.from, false);
                 }
+                if tls.is_some() {
+                    rollout.note_accepted(theirs.from);
+                }
                 Some(Accepted {
                     stream,
+                    is_fallback,
                     peer: theirs.from,
                     lane,
                     asks: theirs.format >= FORMAT_OF_QUESTIONS,

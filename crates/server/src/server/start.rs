@@ -30,6 +30,7 @@ use crate::http::{self, ClientListener, Clients, Routes};
 use crate::membership::{self, Known, Roster};
 use crate::metrics::Metrics;
 use crate::open_files::{PortLimits, open_files_max};
+use crate::peer::tls_rollout::{self, TlsRollout};
 use crate::peer::{self, Introduction, Levels, PeerListener, Peers, Probation};
 use crate::publish::kv_hub::KvHub;
 use crate::publish::node_hub::NodeHub;
@@ -107,6 +108,12 @@ pub(super) fn start(
     let etcd = spawn_tasks(config, &api, Arc::clone(&running.refresh));
     let data_dir = running.data_dir.clone();
     tokio::spawn(stop_when_deleted(data_dir, running.stop.clone()));
+    let (introduction, metrics) = (Arc::clone(&api.introduction), Arc::clone(&api.metrics));
+    tokio::spawn(tls_rollout::finish(
+        introduction,
+        metrics,
+        running.stop.clone(),
+    ));
     if let Some(address) = config.metrics_listen {
         let bound = TcpListener::bind(address).map_err(|source| StartError::Listen {
             whom: "probes",
@@ -229,6 +236,7 @@ fn assemble(
         data_dir: data_dir.clone(),
         disks: std::sync::Mutex::default(),
         certificates: std::sync::Mutex::default(),
+        tls_rollout: TlsRollout::new(config, booted.has_plaintext_peers),
         origin: std::sync::OnceLock::new(),
     };
     let (record, fetcher) = Exchange::new(

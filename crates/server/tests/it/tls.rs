@@ -323,3 +323,109 @@ async fn an_expired_certificate_is_found_before_the_start() {
     assert_eq!(port, "client");
     assert!(source.to_string().contains("expired"), "{source}");
 }
+
+fn accepts_plaintext(cluster: &Cluster, at: usize) -> bool {
+    let metrics = cluster.server(at).metrics_text();
+    metric(&metrics, "quorate_peer_tls_pending") == 1.0
+}
+
+/// Restarts one server, and waits until it serves a write and is connected to both others.
+async fn restart_with(cluster: &mut Cluster, at: usize, files: Option<TlsFiles>) {
+    cluster.kill(at);
+    cluster.configs[at].peer_tls = files;
+    cluster.restart(at);
+    eventually("all connections", || {
+        let mut metrics = cluster.running().map(|(_, server)| server.metrics_text());
+        let is_connected = metrics.all(|text| metric(&text, "quorate_peer_connections") == 6.0);
+        is_connected.then_some(())
+    })
+    .await;
+    let name = format!("g{}", mutation().request_id.0);
+    create_names(&cluster.client(at).await, &names(&name, 1)).await;
+}
+
+/// Restarts the last server without certificates, and waits until the others have refused it.
+async fn expect_plaintext_refused(cluster: &mut Cluster) {
+    cluster.kill(2);
+    cluster.configs[2].peer_tls = None;
+    cluster.restart(2);
+    for at in 0..2 {
+        eventually("the refusal", || {
+            let refused = "quorate_peer_refused_total{reason=\"tls\"}";
+            let metrics = cluster.server(at).metrics_text();
+            metrics.contains(refused).then_some(())
+        })
+        .await;
+    }
+    let metrics = cluster.server(2).metrics_text();
+    assert_eq!(metric(&metrics, "quorate_peer_connections"), 0.0);
+    assert_eq!(cluster.server(2).role_view().leader, None);
+}
+
+async fn await_tls_everywhere(cluster: &Cluster) {
+    eventually("the end of plaintext", || {
+        let is_over = (0..3).all(|at| !accepts_plaintext(cluster, at));
+        is_over.then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tls_is_turned_on_one_server_at_a_time_and_then_required() {
+    let authority = Authority::new("Test CA");
+    let mut cluster = Cluster::start(3).await;
+    cluster.leader().await;
+    let hosts = [cluster.configs[0].peer_listen.ip().to_string()];
+    let files = ["s1", "s2", "s3"].map(|name| Some(authority.issue(name, &hosts)));
+    for at in 0..2 {
+        restart_with(&mut cluster, at, files[at].clone()).await;
+        assert!(accepts_plaintext(&cluster, at));
+    }
+    // A server may go back, and then is awaited again.
+    restart_with(&mut cluster, 0, None).await;
+    restart_with(&mut cluster, 2, files[2].clone()).await;
+    assert!(accepts_plaintext(&cluster, 1));
+    let (_, overview) = get(cluster.server(1).client_address(), "/api/v1/overview").await;
+    assert!(
+        overview.contains("until TLS works with server 1"),
+        "{overview}"
+    );
+    restart_with(&mut cluster, 0, files[0].clone()).await;
+    await_tls_everywhere(&cluster).await;
+    // One server remembers it from its disk, the other from its memory.
+    cluster.kill(0);
+    cluster.restart(0);
+    expect_plaintext_refused(&mut cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_certificates_delay_tls_without_an_outage() {
+    let authority = Authority::new("Test CA");
+    let mut cluster = Cluster::start(3).await;
+    cluster.leader().await;
+    let names = ["s1", "s2", "s3"];
+    for (at, name) in names.into_iter().enumerate() {
+        let files = authority.issue(name, &["elsewhere".to_owned()]);
+        restart_with(&mut cluster, at, Some(files)).await;
+    }
+    assert!((0..3).all(|at| accepts_plaintext(&cluster, at)));
+    let hosts = [cluster.configs[0].peer_listen.ip().to_string()];
+    for (at, name) in names.into_iter().enumerate() {
+        authority.issue(name, &hosts);
+        cluster.server(at).refresh_certificates();
+    }
+    await_tls_everywhere(&cluster).await;
+    create_names(&cluster.client(0).await, &[group("after")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_that_began_with_tls_refuse_plaintext_even_if_insecure() {
+    let authority = Authority::new("Test CA");
+    let mut cluster = Cluster::start_with(3, |config| {
+        let hosts = [config.peer_listen.ip().to_string()];
+        config.peer_tls = Some(authority.issue(&config.name, &hosts));
+        config.insecure = true;
+    })
+    .await;
+    expect_plaintext_refused(&mut cluster).await;
+}
