@@ -5,10 +5,12 @@
 
 mod console;
 mod gzip;
+mod hangup;
 pub(crate) mod headers;
 mod identity;
 pub(crate) mod limits;
 pub(crate) mod meter;
+pub(crate) mod oversize;
 pub(crate) mod pacer;
 mod record;
 pub(crate) mod refusal;
@@ -47,6 +49,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::codegen::Service as _;
 
+use self::hangup::Hangup;
 use self::meter::Meter;
 use self::pacer::{Paced, Pacer, Pacers, yield_to_ready};
 pub(crate) use self::send_away::Connection;
@@ -330,6 +333,7 @@ async fn serve(
     connection: Connection,
 ) -> Result<(), BoxError> {
     crate::peer::configure(&stream)?;
+    let (mut stream, hangup) = hangup::split(stream);
     let (host, pacer) = (connection.address.ip(), &pacers.normal);
     let is_redial = connection.redials.is_expected(host, connection.accepted_at);
     // Only for HTTP/2, so that no probe waits.
@@ -362,6 +366,7 @@ async fn serve(
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot), reserved),
                 service(principal),
+                hangup,
             )
             .await
         }
@@ -377,13 +382,14 @@ async fn serve(
             serve_http(
                 Socket::new(stream, pacer, Arc::clone(&slot), reserved),
                 service(principal),
+                hangup,
             )
             .await
         }
     }
 }
 
-async fn serve_http<S>(socket: Socket<S>, service: Service) -> Result<(), BoxError>
+async fn serve_http<S>(socket: Socket<S>, service: Service, hangup: Hangup) -> Result<(), BoxError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -398,7 +404,11 @@ where
         connection.as_mut().graceful_shutdown();
         connection.await
     };
-    PolledLast::new(serving).await
+    tokio::select! {
+        biased;
+        ended = PolledLast::new(serving) => ended,
+        () = hangup.wait() => Ok(()),
+    }
 }
 
 async fn tell_cluster_time(State(api): State<Arc<ApiState>>, mut response: Response) -> Response {

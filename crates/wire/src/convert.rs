@@ -27,8 +27,8 @@ use crate::api::{ApiError, ApiErrorKind, BATCH_MAX, Freshness, Mutation, SPEC_BY
 use crate::proto;
 use mapping::{decode, required_field, same_fields, same_variants};
 
-pub(crate) use error::{CODE_KEY, status_of};
-pub use error::{error_of, never_sent};
+pub(crate) use error::{CODE_KEY, is_oversize, status_of};
+pub use error::{error_of, never_sent, shorten_message};
 pub(crate) use mapping::Convert;
 
 /// The result of decoding.

@@ -8,6 +8,10 @@ use tonic::Status;
 
 /// Comparisons and operations of one transaction. The server checks the exact, lower limit.
 const ENTRIES_MAX: usize = 4_096;
+/// Transactions inside the outermost one, one in another. The decoder takes no more.
+const DEPTH_MAX: usize = 49;
+/// A level takes two tags and two lengths, so a shorter transaction is within all limits.
+const UNCHECKED_BYTES: usize = 4 * DEPTH_MAX;
 /// Field numbers: `TxnRequest.compare`, and `RequestOp.request_txn`.
 const COMPARE: u32 = 1;
 const NESTED: u32 = 4;
@@ -51,8 +55,13 @@ fn fields(mut bytes: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
 
 pub(crate) fn check_entries(txn: &[u8], items_max: usize) -> Result<(), Status> {
     let mut items = 0;
-    let mut pending = Vec::from_iter((txn.len() > 2 * ENTRIES_MAX).then_some(txn));
-    while let Some(txn) = pending.pop() {
+    let mut pending = Vec::from_iter((txn.len() > UNCHECKED_BYTES).then_some((txn, 0)));
+    while let Some((txn, depth)) = pending.pop() {
+        if depth > DEPTH_MAX {
+            return Err(Status::invalid_argument(format!(
+                "quorate: transactions may be nested {DEPTH_MAX} deep: flatten this one"
+            )));
+        }
         for (count, (list, entry)) in fields(txn).enumerate() {
             if count == ENTRIES_MAX {
                 let why = "etcdserver: too many operations in txn request";
@@ -65,7 +74,7 @@ pub(crate) fn check_entries(txn: &[u8], items_max: usize) -> Result<(), Status> 
                 )));
             }
             let nested = fields(entry).filter(|it| list != COMPARE && it.0 == NESTED);
-            pending.extend(nested.map(|it| it.1));
+            pending.extend(nested.map(|it| (it.1, depth + 1)));
         }
     }
     Ok(())
@@ -117,6 +126,21 @@ mod tests {
                 ..OperationPlan::default()
             };
             assert_eq!(check_lists(&plan.encode_to_vec()).is_ok(), fits);
+        }
+    }
+
+    #[test]
+    fn the_limit_of_depth_is_that_of_the_decoder() {
+        let txn = |request| TxnRequest {
+            success: vec![RequestOp { request }],
+            ..TxnRequest::default()
+        };
+        for (depth, fits) in [(DEPTH_MAX, true), (DEPTH_MAX + 1, false)] {
+            let put = txn(Some(Request::RequestPut(Default::default())));
+            let outer = (0..depth).fold(put, |inner, _| txn(Some(Request::RequestTxn(inner))));
+            let bytes = outer.encode_to_vec();
+            assert_eq!(check_entries(&bytes, ITEMS_ASSURED).is_ok(), fits);
+            assert_eq!(TxnRequest::decode(bytes.as_slice()).is_ok(), fits);
         }
     }
 

@@ -18,7 +18,7 @@ use tower::service_fn;
 
 use crate::SmallBuffers;
 use crate::api::*;
-use crate::convert::{Convert, error_of, status_of};
+use crate::convert::{Convert, error_of, is_oversize, status_of};
 use crate::erased::{AnyMessage, Encode, Erased, decode_request};
 use crate::rpc::{NATIVE, Native, reply, request};
 
@@ -66,11 +66,13 @@ impl tower::Service<http::Request<Body>> for Service {
         match rpc.map(|rpc| handler(rpc.id)) {
             Some(Handler::Unary(handle)) => Box::pin(async move {
                 let method = service_fn(|request| respond(&api, handle, request));
-                Ok(grpc(Erased).unary(method, call).await)
+                Ok(name_limit(grpc(Erased).unary(method, call).await))
             }),
             Some(Handler::Watch(handle)) => Box::pin(async move {
                 let method = service_fn(|request| respond(&api, handle, request));
-                Ok(grpc(Erased).server_streaming(method, call).await)
+                Ok(name_limit(
+                    grpc(Erased).server_streaming(method, call).await,
+                ))
             }),
             Some(Handler::Session) => Box::pin(async move {
                 let method = service_fn(|request| session(Arc::clone(&api), request));
@@ -86,6 +88,21 @@ fn grpc<C: Codec>(codec: C) -> Grpc<C> {
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .accept_compressed(CompressionEncoding::Gzip)
         .max_encoding_message_size(NODE_DOWN_BYTES_MAX)
+}
+
+fn too_large() -> ApiError {
+    ApiError::invalid(format!(
+        "a request may have {MESSAGE_BYTES_MAX} bytes: send it in parts"
+    ))
+}
+
+/// Replaces gRPC's refusal of an oversized request. Its status means `newer-contract` or
+/// `overloaded` in this API.
+fn name_limit(response: http::Response<Body>) -> http::Response<Body> {
+    match Status::from_header_map(response.headers()) {
+        Some(status) if is_oversize(&status) => status_of(too_large()).into_http(),
+        _ => response,
+    }
 }
 
 /// Decodes and validates a request, calls the API, and converts its answer.
@@ -157,6 +174,7 @@ async fn session(
     let caller = caller(&request);
     let up = request.into_inner().map(|message| match message {
         Ok(message) => NodeUp::decode(message),
+        Err(status) if is_oversize(&status) => Err(too_large()),
         Err(status) => Err(error_of(&status)),
     });
     let down = api.session(caller, Box::pin(up)).await.map_err(status_of)?;

@@ -180,7 +180,7 @@ pub(super) fn of_cancel(reason: &str) -> Option<(ErrorKind, KvRefusal)> {
 }
 
 fn fault_of(text: &str) -> KvFault {
-    const TEXTS: [(&str, KvFault); 13] = [
+    const TEXTS: [(&str, KvFault); 14] = [
         ("required revision has been compacted", KvFault::Compacted),
         ("is a future revision", KvFault::FutureRevision),
         ("requested lease not found", KvFault::LeaseNotFound),
@@ -189,6 +189,7 @@ fn fault_of(text: &str) -> KvFault {
         (READ_ONLY_KEY_WORDS, KvFault::ReadOnlyKey),
         ("database space exceeded", KvFault::NoSpace),
         ("request is too large", KvFault::TooLarge),
+        ("received message larger than max", KvFault::TooLarge),
         ("permission denied", KvFault::PermissionDenied),
         ("invalid auth token", KvFault::Unauthenticated),
         ("revision of auth store is old", KvFault::Unauthenticated),
@@ -222,6 +223,7 @@ fn meaning(status: &Status) -> (ErrorKind, KvFault) {
         Code::InvalidArgument | Code::OutOfRange | Code::NotFound => ErrorKind::Invalid,
         Code::AlreadyExists | Code::FailedPrecondition => ErrorKind::Conflict,
         Code::ResourceExhausted if fault == KvFault::NoSpace => ErrorKind::Denied,
+        Code::ResourceExhausted if fault == KvFault::TooLarge => ErrorKind::Invalid,
         Code::ResourceExhausted => ErrorKind::Retry,
         Code::Internal | Code::DataLoss => ErrorKind::Internal,
         _ => ErrorKind::Unknown,
@@ -279,6 +281,13 @@ mod tests {
             &Status::permission_denied("permission denied: user \"read-only\""),
             &ErrorKind::Denied,
             KvFault::PermissionDenied,
+            false,
+        );
+        let large = "grpc: received message larger than max (3000010 vs. 2097152)";
+        check(
+            &Status::resource_exhausted(large),
+            &ErrorKind::Invalid,
+            KvFault::TooLarge,
             false,
         );
         let busy = "etcdserver: too many requests";

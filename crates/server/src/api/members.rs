@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_consensus::{Configuration, Member, MemberChange, NewShape, Shape, Standing};
 use quorate_coord::Rule;
 use quorate_replica::{MembersRefused, RefusedBecause, Request, Response};
-use quorate_types::ReplicaId;
+use quorate_types::{NAME_BYTES_MAX, ReplicaId};
 use quorate_wire::api::{self, ApiError, ApiErrorKind, QuorumShape};
 
 use super::{ApiState, refusal};
@@ -101,7 +101,10 @@ impl ApiState {
                 if let Some(address) = client_address {
                     member.client_address = checked_client(&address)?;
                 }
-                member.region = region.unwrap_or(member.region);
+                if let Some(region) = region {
+                    check_length("the region", &region)?;
+                    member.region = region;
+                }
                 member.priority = priority.unwrap_or(member.priority);
                 self.member_update(id, old, member)
             }
@@ -119,7 +122,10 @@ impl ApiState {
                 is_forced: forced,
             },
             api::MemberChange::Undrain { id } => MemberChange::Undrain { id },
-            api::MemberChange::Prefer { regions } => MemberChange::Prefer { regions },
+            api::MemberChange::Prefer { regions } => {
+                (regions.iter()).try_for_each(|region| check_length("a region", region))?;
+                MemberChange::Prefer { regions }
+            }
         })
     }
 }
@@ -128,16 +134,28 @@ fn wrong(error: &ConfigError) -> ApiError {
     ApiError::invalid(error.to_string())
 }
 
+/// Every snapshot and every change of the membership repeats these texts.
+fn check_length(what: &str, text: &str) -> Result<(), ApiError> {
+    match text.len() {
+        ..=NAME_BYTES_MAX => Ok(()),
+        bytes => Err(ApiError::invalid(format!(
+            "{what} has {bytes} bytes; at most {NAME_BYTES_MAX} are allowed"
+        ))),
+    }
+}
+
 fn checked_name(name: String) -> Result<String, ApiError> {
     check_name(&name).map_err(|error| wrong(&error))?;
     Ok(name)
 }
 
 fn checked_peer(address: &str) -> Result<String, ApiError> {
+    check_length("the peer address", address)?;
     address_of_member("peer_address", address, PEER_PORT).map_err(|error| wrong(&error))
 }
 
 fn checked_client(address: &str) -> Result<String, ApiError> {
+    check_length("the client address", address)?;
     address_of_member("client_address", address, CLIENT_PORT).map_err(|error| wrong(&error))
 }
 
@@ -152,6 +170,7 @@ fn member_of(member: api::NewMember) -> Result<Member, ApiError> {
         witness: _,
         standing,
     } = member;
+    check_length("the region", &region)?;
     let (peer_address, client_address) = (
         checked_peer(&peer_address)?,
         checked_client(&client_address)?,

@@ -147,7 +147,18 @@ impl HttpBody for Aside {
 const TOO_LONG: &str = "Error, decoded message length too large: found ";
 
 /// Reports a message over the limit as `RESOURCE_EXHAUSTED`, as etcd does; tonic says
-/// `OUT_OF_RANGE`.
+/// `OUT_OF_RANGE`. Other errors stay as they are.
+pub(super) fn name_limit(status: Status) -> Status {
+    let Some(rest) = status.message().strip_prefix(TOO_LONG) else {
+        return status;
+    };
+    let found: String = rest.chars().take_while(char::is_ascii_digit).collect();
+    Status::resource_exhausted(format!(
+        "grpc: received message larger than max ({found} vs. {MESSAGE_BYTES_MAX})"
+    ))
+}
+
+/// [`name_limit`] for a call that failed before its first answer.
 fn rename(headers: &mut HeaderMap) {
     // Skip the text of answers that have another code.
     if headers.get(&GRPC_STATUS).is_none_or(|code| code != "11") {
@@ -156,14 +167,7 @@ fn rename(headers: &mut HeaderMap) {
     let Some(status) = Status::from_header_map(headers) else {
         return;
     };
-    let Some(rest) = status.message().strip_prefix(TOO_LONG) else {
-        return;
-    };
-    let found: String = rest.chars().take_while(char::is_ascii_digit).collect();
-    let renamed = Status::resource_exhausted(format!(
-        "grpc: received message larger than max ({found} vs. {MESSAGE_BYTES_MAX})"
-    ));
-    for (name, value) in renamed.into_http::<Body>().headers() {
+    for (name, value) in name_limit(status).into_http::<Body>().headers() {
         headers.insert(name, value.clone());
     }
 }

@@ -7,7 +7,7 @@ use quorate_coord::kv::{
 };
 use quorate_coord::{Command, Reply};
 use quorate_replica::admission::Use;
-use quorate_types::WallTime;
+use quorate_types::{NAME_BYTES_MAX, WallTime};
 use quorate_wire::etcd::authpb;
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::auth_server::Auth;
@@ -240,6 +240,7 @@ impl Auth for Etcd {
         // Check the right first, since hashing a password is expensive.
         self.consult(&request, AuthStore::check_admin).await?;
         let request = request.into_inner();
+        errors::check_name("the user's name", request.name.as_bytes(), NAME_BYTES_MAX)?;
         let password = match request.options {
             Some(options) if options.no_password => None,
             _ => Some(
@@ -356,6 +357,7 @@ impl Auth for Etcd {
         request: Request<pb::AuthRoleAddRequest>,
     ) -> Result<Response<pb::AuthRoleAddResponse>, Status> {
         let name = request.get_ref().name.clone();
+        errors::check_name("the role's name", name.as_bytes(), NAME_BYTES_MAX)?;
         let header = self.change(&request, AuthChange::AddRole { name }).await?;
         Ok(Response::new(pb::AuthRoleAddResponse { header }))
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, Standing};
 use quorate_replica::{MembersRefused, RefusedBecause, Request as Call, Response as Answer};
-use quorate_types::ReplicaId;
+use quorate_types::{NAME_BYTES_MAX, ReplicaId};
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::cluster_server::Cluster;
 use tonic::{Request, Response, Status};
@@ -48,6 +48,9 @@ impl Etcd {
                     .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
             })
         };
+        for url in urls {
+            errors::check_name("a member's URL", url.as_bytes(), NAME_BYTES_MAX)?;
+        }
         if urls.is_empty() || !urls.iter().all(is_url) {
             return Err(Status::invalid_argument(
                 "etcdserver: given member URLs are invalid",
@@ -141,7 +144,7 @@ fn refused_of(MembersRefused { because, why }: MembersRefused) -> Status {
             "etcdserver: re-configuration failed due to not enough started members",
         ),
         RefusedBecause::NoChange | RefusedBecause::Invalid => {
-            Status::failed_precondition(format!("quorate: {why}"))
+            Status::failed_precondition(errors::own_text(&why))
         }
     }
 }

@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::line::{Stand, below, created_at, first_below, plain, prefix, withdrawal, without_code};
 use super::observe::Observer;
-use super::{Caller, Etcd, TXN_OPS_MAX, checked, convert};
+use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert};
 
 fn named(leader: Option<election::LeaderKey>) -> Result<election::LeaderKey, Status> {
     leader.ok_or_else(|| plain("\"leader\" field must be provided"))
@@ -27,6 +27,7 @@ impl Election for Etcd {
         &self,
         request: Request<election::CampaignRequest>,
     ) -> Result<Response<election::CampaignResponse>, Status> {
+        check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         let request = request.into_inner();
         let put = KvOp::Put(Put {
@@ -57,6 +58,7 @@ impl Election for Etcd {
         &self,
         request: Request<election::ProclaimRequest>,
     ) -> Result<Response<election::ProclaimResponse>, Status> {
+        check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         let election::ProclaimRequest { leader, value } = request.into_inner();
         let leader = named(leader)?;
@@ -126,6 +128,7 @@ impl Election for Etcd {
         &self,
         request: Request<election::ResignRequest>,
     ) -> Result<Response<election::ResignResponse>, Status> {
+        check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         let leader = named(request.into_inner().leader)?;
         let op = withdrawal(&Blob::from(&*leader.key), CompareTarget::Create(leader.rev));

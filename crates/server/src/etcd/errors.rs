@@ -89,7 +89,22 @@ pub(crate) fn behind() -> Status {
 
 /// The request is too large for the log.
 pub(crate) fn too_large() -> Status {
-    Status::invalid_argument("etcdserver: request is too large")
+    Status::invalid_argument(crate::http::oversize::TOO_LARGE)
+}
+
+/// Refuses a name that is too long.
+pub(crate) fn check_name(what: &str, name: &[u8], bytes_max: usize) -> Result<(), Status> {
+    match name.len() {
+        bytes if bytes > bytes_max => Err(Status::invalid_argument(format!(
+            "quorate: {what} has {bytes} bytes; at most {bytes_max} are allowed"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// The text of an error that etcd does not have. It may quote a key of any length.
+pub(crate) fn own_text(error: &impl std::fmt::Display) -> String {
+    quorate_wire::shorten_message(format!("quorate: {error}"))
 }
 
 /// The refusal of a command, which changed nothing.
@@ -97,7 +112,7 @@ pub(crate) fn of_rejection(rejection: &Rejection) -> Status {
     match rejection {
         Rejection::Kv(error) => of_kv(error),
         Rejection::Denied { .. } => of_auth(&AuthError::PermissionDenied),
-        other => Status::failed_precondition(format!("quorate: {other}")),
+        other => Status::failed_precondition(own_text(other)),
     }
 }
 
@@ -125,9 +140,9 @@ pub(crate) fn of_kv(error: &KvError) -> Status {
         KvError::Auth(error) => return of_auth(error),
         // These have no counterpart in etcd.
         KvError::LeaseIsNode { .. } | KvError::ReadOnlyKey { .. } => {
-            return Status::permission_denied(format!("quorate: {error}"));
+            return Status::permission_denied(own_text(error));
         }
-        other => return Status::invalid_argument(format!("quorate: {other}")),
+        other => return Status::invalid_argument(own_text(other)),
     };
     Status::new(code, format!("etcdserver: {text}"))
 }

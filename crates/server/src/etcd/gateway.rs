@@ -14,15 +14,13 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use axum::routing::post;
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt};
-use prost::Message;
+use futures_util::{FutureExt, Stream, StreamExt};
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use quorate_types::Principal;
 use quorate_wire::rpc::{ETCD, Etcd, Rpc};
 use quorate_wire::{AnyMessage, Encoded, Erased};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue, MetadataMap};
 use tonic::{Status, Streaming};
@@ -30,6 +28,7 @@ use tonic::{Status, Streaming};
 mod base64;
 mod body;
 mod json;
+mod read;
 mod websocket;
 
 use super::answers::Large;
@@ -41,7 +40,7 @@ use crate::http::meter::Meter;
 use crate::http::pacer::{Lane, Paced};
 use crate::http::refusal::{http_status, json_error, with_json};
 use crate::policy::{Policy, gateway_paths};
-use body::{Trouble, Values};
+use body::{Limit, Trouble, Values};
 
 /// Larger answers are converted to JSON on a blocking thread.
 const LARGE_BYTES: usize = 256 * 1024;
@@ -179,8 +178,8 @@ async fn ask(
     wrap: Wrap,
     values: Values,
 ) -> Result<Response, Response> {
-    let json = values.only().await;
-    let message = json.and_then(|it| encode(method, &it.unwrap_or_default()));
+    let message = values.only(|json| encode(method, json)).await;
+    let message = message.and_then(|it| it.unwrap_or_else(|| encode(method, b"{}")));
     let message = message.map_err(|it| error(&Status::invalid_argument(it.into_message())))?;
     let request = wrap.request(message);
     if method.gives_stream {
@@ -209,27 +208,35 @@ async fn exchange(
     is_post: bool,
 ) -> Result<Response, Response> {
     let (sender, receiver) = mpsc::channel(QUEUE_MESSAGES);
-    // etcd's gateway returns `UNKNOWN` here, but `INVALID_ARGUMENT` for calls without a stream.
-    let unknown = |trouble: Trouble| error(&Status::unknown(trouble.into_message()));
-    let first = next_message(method, &mut values).await.map_err(unknown)?;
+    let refuse = |trouble| match trouble {
+        Trouble::Exceeds(limit) => error(&exceeded(limit)),
+        // etcd's gateway returns `UNKNOWN` here, but `INVALID_ARGUMENT` for calls without a stream.
+        other => error(&Status::unknown(other.into_message())),
+    };
+    let first = next_message(method, &mut values).await.map_err(refuse)?;
     if let Some(message) = first {
         let queued = sender.try_send(message);
         assert!(queued.is_ok(), "the queue is new");
     }
     let kept = method.outlives_input.then(|| sender.clone());
-    let gone = CancellationToken::new();
+    let (end, ended) = oneshot::channel();
     let feeding = {
-        let (method, gone) = (Arc::clone(method), gone.clone());
+        let method = Arc::clone(method);
         tokio::spawn(wrap.context.charge(async move {
-            // Until an HTTP/1 body is complete, only its reader learns that the caller has left.
-            let is_gone = match feed(&method, &mut values, sender).await {
-                Ok(()) => false,
-                Err(Trouble::Gone) => true,
-                Err(_) => is_post && values.skip_rest().await.is_err(),
+            let last_line = match feed(&method, &mut values, &sender).await {
+                Ok(()) => return,
+                Err(Trouble::Exceeds(limit)) => Some(stream_error_line(&exceeded(limit))),
+                Err(Trouble::Gone) => None,
+                // Only the reader of an incomplete HTTP/1 body learns that the caller has left.
+                Err(Trouble::Malformed(_)) => {
+                    drop(sender);
+                    if !is_post || values.skip_rest().await.is_ok() {
+                        return;
+                    }
+                    None
+                }
             };
-            if is_gone {
-                gone.cancel();
-            }
+            let _ = end.send(last_line); // the answer may have ended
         }))
     };
     // Dropped with the answer: then the service's input ends, and the body is no longer read.
@@ -238,7 +245,32 @@ async fn exchange(
     let answered = client.streaming(request, method.path.clone(), Erased).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
     let lines = results(stream, Arc::clone(method), guard);
-    Ok(streamed(lines.take_until(gone.cancelled_owned())))
+    Ok(streamed(until(lines, ended)))
+}
+
+fn exceeded(limit: Limit) -> Status {
+    Status::invalid_argument(limit.to_string())
+}
+
+/// Ends the lines early if the receiver gets a value, which may be a last line.
+fn until(
+    lines: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
+    ended: oneshot::Receiver<Option<String>>,
+) -> impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static {
+    let begin = Some((Box::pin(lines), ended.fuse()));
+    futures_util::stream::unfold(begin, |going| async {
+        let (mut lines, mut ended) = going?;
+        let line = tokio::select! {
+            biased;
+            Ok(last) = &mut ended => return Some((Ok(last?.into()), None)),
+            line = lines.next() => line,
+        };
+        match line {
+            Some(line) => Some((line, Some((lines, ended)))),
+            // The service may have ended because its input did.
+            None => Some((Ok(ended.now_or_never()?.ok()??.into()), None)),
+        }
+    })
 }
 
 /// Passes the caller's further messages on. A malformed one ends the input, and the caller gets no
@@ -246,7 +278,7 @@ async fn exchange(
 async fn feed(
     method: &Method,
     values: &mut Values,
-    to: mpsc::Sender<AnyMessage>,
+    to: &mpsc::Sender<AnyMessage>,
 ) -> Result<(), Trouble> {
     while let Some(message) = next_message(method, values).await? {
         if to.send(message).await.is_err() {
@@ -257,12 +289,12 @@ async fn feed(
 }
 
 async fn next_message(method: &Method, values: &mut Values) -> Result<Option<AnyMessage>, Trouble> {
-    values.next(|it| encode(method, &it)).await?.transpose()
+    values.next(|it| encode(method, it)).await?.transpose()
 }
 
-fn encode(method: &Method, json: &serde_json::Value) -> Result<AnyMessage, Trouble> {
-    let message = json::read(json, &method.input).map_err(Trouble::Malformed)?;
-    Ok(Box::new(Encoded(message.encode_to_vec())))
+fn encode(method: &Method, json: &[u8]) -> Result<AnyMessage, Trouble> {
+    let message = read::encode(json, &method.input).map_err(Trouble::Malformed)?;
+    Ok(Box::new(Encoded(message)))
 }
 
 /// A large read keeps its permit until this is done.

@@ -229,7 +229,8 @@ impl Lease for Etcd {
         let shared = Arc::new((self.clone(), caller));
         let connection = request.extensions().get::<Connection>().cloned();
         let has_password = super::shows_token(request.metadata().as_ref());
-        let ids = request.into_inner().map(|it| it.map(|it| it.id));
+        let ids =
+            (request.into_inner()).map(|it| it.map(|it| it.id).map_err(super::answers::name_limit));
         let answer = move |id| {
             let shared = Arc::clone(&shared);
             async move {

@@ -41,6 +41,8 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// How many keys of a lease a keep-alive may look at.
 const PLACES_CHECKED_MAX: usize = 64;
+/// Longest name of a lock or election. Each command of a waiter repeats it several times.
+const NAME_BYTES_MAX: usize = 64 << 10;
 
 /// One place in a line.
 #[derive(Clone, Debug)]
@@ -210,6 +212,7 @@ impl Etcd {
         caller: &Caller,
         stand: Stand<'_>,
     ) -> Result<(Place, u64), Status> {
+        errors::check_name("the name", stand.name, NAME_BYTES_MAX)?;
         let mut withdraw = Withdraw {
             etcd: self.clone(),
             caller: caller.with_context(CallContext::detached(caller.context.origin)),

@@ -5,9 +5,9 @@ use quorate_wire::etcd::v3lockpb as lock;
 use quorate_wire::etcd::v3lockpb::lock_server::Lock;
 use tonic::{Request, Response, Status};
 
-use super::Etcd;
 use super::convert::key_range;
 use super::line::Stand;
+use super::{Etcd, check_size};
 
 #[tonic::async_trait]
 impl Lock for Etcd {
@@ -15,6 +15,7 @@ impl Lock for Etcd {
         &self,
         request: Request<lock::LockRequest>,
     ) -> Result<Response<lock::LockResponse>, Status> {
+        check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         let request = request.into_inner();
         let stand = Stand {
@@ -34,6 +35,7 @@ impl Lock for Etcd {
         &self,
         request: Request<lock::UnlockRequest>,
     ) -> Result<Response<lock::UnlockResponse>, Status> {
+        check_size(request.get_ref())?;
         let caller = self.caller(&request)?;
         let op = KvOp::DeleteRange(DeleteRange {
             range: key_range(&request.into_inner().key, &[]),

@@ -122,7 +122,7 @@ impl Etcd {
         while let Some(request) = requests.next().await {
             let union = match request {
                 Ok(request) => request.request_union,
-                Err(status) => return status,
+                Err(status) => return super::answers::name_limit(status),
             };
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {

@@ -16,8 +16,8 @@ use quorate_replica::Refusal;
 use quorate_replica::admission::{Budget, COUNTED_BYTES, Use};
 
 use super::pacer::{Lane, Paced, Pacers, Running};
-use super::refusal;
 use super::upload::{CALL_BYTES, Upload};
+use super::{oversize, refusal};
 use crate::access;
 use crate::admission::backlog::Queued;
 use crate::admission::footprint::Footprint;
@@ -64,6 +64,9 @@ impl Meter {
         mut request: Request<Incoming>,
         handler: impl FnOnce(Request<Body>) -> F,
     ) -> Response<Body> {
+        if oversize::is_announced(policy, &request) {
+            return oversize::refuse(request);
+        }
         let (kind, is_stream) = (policy.kind, policy.has(Tag::StreamsRequests));
         let is_grpc = access::is_grpc(request.headers());
         let is_resumed = matches!(kind, Kind::Stream | Kind::KeepAlive);

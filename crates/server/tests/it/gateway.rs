@@ -23,7 +23,7 @@ async fn begin(address: SocketAddr, path: &str, body: &str) -> TcpStream {
 }
 
 /// Status and body.
-async fn post(address: SocketAddr, path: &str, body: &str) -> (u16, String) {
+pub(crate) async fn post(address: SocketAddr, path: &str, body: &str) -> (u16, String) {
     answer_of(begin(address, path, body).await).await
 }
 
@@ -166,7 +166,7 @@ fn frame(text: &str) -> Vec<u8> {
 }
 
 /// Reads the server's next text frame.
-async fn next_text(stream: &mut TcpStream) -> String {
+pub(crate) async fn next_text(stream: &mut TcpStream) -> String {
     let mut head = [0; 2];
     stream.read_exact(&mut head).await.unwrap();
     assert_eq!(head[0], 0x81, "one whole text");
@@ -179,7 +179,7 @@ async fn next_text(stream: &mut TcpStream) -> String {
     String::from_utf8(text).unwrap()
 }
 
-async fn upgrade(address: SocketAddr, path: &str, fields: &str) -> (TcpStream, String) {
+pub(crate) async fn upgrade(address: SocketAddr, path: &str, fields: &str) -> (TcpStream, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!(
         "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n{fields}\r\n"
@@ -223,4 +223,53 @@ async fn streams_go_both_ways_over_a_websocket() {
     let (_, head) = upgrade(at, "/v3/watch", elsewhere).await;
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");
     assert_eq!(get(at, "/v3/watch").await.0, 405);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_calls_end_with_their_clients_whatever_those_sent_last() {
+    let cluster = Cluster::start(1).await;
+    cluster.leader().await;
+    let at = cluster.server(0).client_address();
+    assert_eq!(post(at, "/v3/lock/lock", r#"{"name":"YQ=="}"#).await.0, 200);
+    let await_connections = |count: f64| {
+        let server = cluster.server(0);
+        eventually("the number of connections", move || {
+            (metric(&server.metrics_text(), "quorate_client_connections") == count).then_some(())
+        })
+    };
+    let await_keys = |count: u64| {
+        let server = cluster.server(0);
+        eventually("the number of waiters", move || {
+            (server.state().kv().key_count() == 1 + count).then_some(())
+        })
+    };
+    for after in ["\r\n", "GET /health HTTP/1.1\r\nHost: x\r\n\r\n"] {
+        let mut streams = Vec::new();
+        for (path, body) in [
+            ("/v3/watch", r#"{"create_request":{"key":"Yg=="}}"#),
+            ("/v3/lock/lock", r#"{"name":"YQ=="}"#),
+        ] {
+            let mut stream = TcpStream::connect(at).await.unwrap();
+            let text = request(path, "", body).replace("Connection: close\r\n", "") + after;
+            stream.write_all(text.as_bytes()).await.unwrap();
+            streams.push(BufReader::new(stream).lines());
+        }
+        // Unread data would turn the close into a reset.
+        while !(streams[0].next_line().await.unwrap().unwrap()).contains("created") {}
+        await_keys(1).await;
+        await_connections(2.0).await;
+        drop(streams);
+        await_connections(0.0).await;
+        await_keys(0).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_has_a_size_to_divide_by() {
+    let cluster = Cluster::start(1).await;
+    cluster.leader().await;
+    let at = cluster.server(0).client_address();
+    let (_, status) = post(at, "/v3/maintenance/status", "{}").await;
+    assert_eq!(field(&status, "dbSize"), field(&status, "dbSizeInUse"));
+    assert_ne!(field(&status, "dbSize"), "0");
 }

@@ -20,6 +20,7 @@ mod kv_watch;
 mod large;
 mod late_retries;
 mod levels;
+mod limits;
 mod probes;
 mod refuse;
 mod released;

@@ -11,6 +11,31 @@ use crate::proto;
 pub(crate) const CODE_KEY: &str = "quorate-error";
 const RETRY_AFTER_KEY: &str = "quorate-retry-after-ms";
 
+/// A status travels in a header, with up to three bytes for each of its own. Clients may refuse
+/// headers over 8 KiB, and then report an error of their own.
+const MESSAGE_BYTES_MAX: usize = 2_400;
+
+/// Cuts the middle out of a message that repeats too much of a request to fit into a status.
+#[must_use]
+pub fn shorten_message(message: String) -> String {
+    if message.len() <= MESSAGE_BYTES_MAX {
+        return message;
+    }
+    let half = MESSAGE_BYTES_MAX / 2;
+    let (head, tail) = (
+        message.floor_char_boundary(half),
+        message.ceil_char_boundary(message.len() - half),
+    );
+    format!("{} ... {}", &message[..head], &message[tail..])
+}
+
+/// Whether a status is that of a request over the size limit: gRPC's layers give those no code of
+/// ours.
+pub(crate) fn is_oversize(status: &Status) -> bool {
+    matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted)
+        && !status.metadata().contains_key(CODE_KEY)
+}
+
 /// The gRPC status of a kind. A definite status means that the call was certainly not applied.
 fn status_code(kind: ApiErrorKind) -> Code {
     use ApiErrorKind as Kind;
@@ -49,7 +74,7 @@ fn status_code(kind: ApiErrorKind) -> Code {
 
 /// Encodes an error.
 pub(crate) fn status_of(error: ApiError) -> Status {
-    let mut status = Status::new(status_code(error.kind), error.message);
+    let mut status = Status::new(status_code(error.kind), shorten_message(error.message));
     status
         .metadata_mut()
         .insert(CODE_KEY, MetadataValue::from_static(error.kind.code()));

@@ -4,14 +4,13 @@ use axum::body::{Body, BodyDataStream};
 use bytes::{Buf, BytesMut};
 use futures_util::StreamExt;
 use quorate_wire::request_items_max;
-use serde_json::Value as Json;
 
-use super::json::{self, Malformed};
+use super::read::{self, Malformed};
+use crate::http::oversize::{self, JSON_BYTES_MAX};
 use crate::http::pacer::Paced;
 
-/// Largest body, or value of a stream: the largest request in base64, and its field names. The
-/// service checks the exact limit.
-pub(super) const BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Deepest nesting of objects and lists: the parser's own limit, which bounds its stack.
+const DEPTH_MAX: usize = 127;
 /// Shorter values of a stream bypass the pacer, so that keep-alives never wait for it.
 const PACED_BYTES: usize = 1 << 10;
 
@@ -20,17 +19,30 @@ const PACED_BYTES: usize = 1 << 10;
 pub(super) enum Trouble {
     /// The body is not valid JSON.
     Malformed(Malformed),
-    /// The body exceeds [`BYTES_MAX`] or [`request_items_max`].
-    TooLarge,
+    /// The body exceeds a limit.
+    Exceeds(Limit),
     /// The caller disconnected.
     Gone,
+}
+
+/// The limits of a body, or of one value of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Limit {
+    #[error("{}", oversize::TOO_LARGE)]
+    Bytes,
+    #[error(
+        "quorate: this server's memory allows {0} fields and list items in JSON: send the request in parts"
+    )]
+    Items(usize),
+    #[error("quorate: JSON may be nested {DEPTH_MAX} deep: flatten the request")]
+    Depth,
 }
 
 impl Trouble {
     pub(super) fn into_message(self) -> String {
         match self {
             Self::Malformed(malformed) => malformed,
-            Self::TooLarge => "etcdserver: request is too large".to_owned(),
+            Self::Exceeds(limit) => limit.to_string(),
             // Nobody is there to read it.
             Self::Gone => "the request body ended early".to_owned(),
         }
@@ -41,7 +53,7 @@ impl Trouble {
 #[derive(Default)]
 struct Extent {
     bytes: usize,
-    /// Its fields and list items, which grow in parsing.
+    /// Its fields and list items, which grow in decoding.
     items: usize,
     depth: usize,
     is_in_string: bool,
@@ -58,6 +70,7 @@ impl Extent {
     /// Continues where the last scan stopped. `json` begins with the value's first byte.
     fn scan(&mut self, json: &[u8]) {
         while !self.may_be_whole()
+            && self.depth <= DEPTH_MAX
             && let Some(byte) = json.get(self.bytes)
         {
             self.bytes += 1;
@@ -98,26 +111,29 @@ impl Unparsed {
         self.extent.bytes >= PACED_BYTES
     }
 
-    /// The next value, if it is complete.
-    fn take(&mut self) -> Result<Option<Json>, Trouble> {
+    /// Converts the text of the next value, if it is complete.
+    fn take<T>(&mut self, convert: impl Fn(&[u8]) -> T) -> Result<Option<T>, Trouble> {
         self.extent.scan(&self.json);
+        if self.extent.depth > DEPTH_MAX {
+            return Err(Trouble::Exceeds(Limit::Depth));
+        }
         if self.extent.items > request_items_max() {
-            return Err(Trouble::TooLarge);
+            return Err(Trouble::Exceeds(Limit::Items(request_items_max())));
         }
         // Short input is parsed even if it looks incomplete, to report a syntax error at once.
         if !self.extent.may_be_whole() && !self.is_last && self.json.len() >= PACED_BYTES {
             return Ok(None);
         }
-        let mut values = serde_json::Deserializer::from_slice(&self.json).into_iter::<Json>();
-        match values.next().transpose() {
-            Ok(value) => {
-                let taken = values.byte_offset();
-                self.json.advance(taken);
+        match read::check_syntax(&self.json) {
+            Ok(None) => Ok(None),
+            Ok(Some(end)) => {
+                let value = convert(&self.json[..end]);
+                self.json.advance(end);
                 self.extent = Extent::default();
-                Ok(value)
+                Ok(Some(value))
             }
-            Err(error) if error.is_eof() && !self.is_last => Ok(None),
-            Err(error) => Err(Trouble::Malformed(json::explain(&error, &self.json))),
+            Err(error) if error.is_cut && !self.is_last => Ok(None),
+            Err(error) => Err(Trouble::Malformed(error.malformed)),
         }
     }
 }
@@ -138,34 +154,47 @@ impl Values {
         }
     }
 
-    /// The only value of a body; `None` if it is empty. Anything after the first value is ignored,
-    /// as in etcd.
-    pub(super) async fn only(mut self) -> Result<Option<Json>, Trouble> {
+    /// Converts the only value of a body; `None` if it is empty. Anything after the first value is
+    /// ignored, as in etcd.
+    pub(super) async fn only<T>(
+        mut self,
+        convert: impl Fn(&[u8]) -> T,
+    ) -> Result<Option<T>, Trouble> {
         while !self.unparsed.is_last {
-            self.more().await?;
+            self.more().await.map_err(|it| self.give_up(it))?;
         }
-        self.next(std::convert::identity).await
+        self.next(convert).await
     }
 
-    /// Converts the next value, as soon as it is complete. Long values are parsed only when the
-    /// pacer gives this stream time.
+    /// Converts the text of the next value, as soon as it is complete. Long values are parsed only
+    /// when the pacer gives this stream time.
     pub(super) async fn next<T>(
         &mut self,
-        convert: impl Fn(Json) -> T,
+        convert: impl Fn(&[u8]) -> T,
     ) -> Result<Option<T>, Trouble> {
         loop {
             self.unparsed.skip_blanks();
             let is_long = self.unparsed.is_long();
-            let mut take = || self.unparsed.take().map(|it| it.map(&convert));
-            let value = match self.turns.as_mut().filter(|_| is_long) {
-                Some(turns) => turns.in_turn(take).await?,
-                None => take()?,
+            let mut take = || self.unparsed.take(&convert);
+            let taken = match self.turns.as_mut().filter(|_| is_long) {
+                Some(turns) => turns.in_turn(take).await,
+                None => take(),
             };
+            let value = taken.map_err(|it| self.give_up(it))?;
             if value.is_some() || self.unparsed.is_last {
                 return Ok(value);
             }
-            self.more().await?;
+            self.more().await.map_err(|it| self.give_up(it))?;
         }
+    }
+
+    /// A caller that has exceeded a limit may still be sending, and must get to read the error.
+    fn give_up(&mut self, trouble: Trouble) -> Trouble {
+        if matches!(trouble, Trouble::Exceeds(_)) && !self.unparsed.is_last {
+            let empty = Body::empty().into_data_stream();
+            oversize::discard(std::mem::replace(&mut self.body, empty));
+        }
+        trouble
     }
 
     /// Reads the body to its end, and parses nothing.
@@ -181,11 +210,15 @@ impl Values {
         let Unparsed { json, is_last, .. } = &mut self.unparsed;
         match self.body.next().await {
             None => *is_last = true,
-            Some(Ok(bytes)) if json.len() + bytes.len() > BYTES_MAX => {
-                return Err(Trouble::TooLarge);
+            Some(Ok(bytes)) if json.len() + bytes.len() > JSON_BYTES_MAX => {
+                return Err(Trouble::Exceeds(Limit::Bytes));
             }
             Some(Ok(bytes)) => json.extend_from_slice(&bytes),
-            Some(Err(_)) => return Err(Trouble::Gone),
+            // A WebSocket finds a message too large before it has arrived.
+            Some(Err(error)) => {
+                let limit = error.into_inner().downcast::<Limit>();
+                return Err(limit.map_or(Trouble::Gone, |limit| Trouble::Exceeds(*limit)));
+            }
         }
         Ok(())
     }
@@ -193,12 +226,14 @@ impl Values {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::identity;
-
     use bytes::Bytes;
     use futures_util::FutureExt;
 
     use super::*;
+
+    fn text_of(value: &[u8]) -> String {
+        String::from_utf8(value.to_vec()).unwrap()
+    }
 
     fn values(pieces: &[&'static str]) -> Values {
         let pieces: Vec<_> = pieces
@@ -212,25 +247,25 @@ mod tests {
     async fn values_are_found_however_they_are_cut() {
         let mut values = values(&["{\"a\"", ":1}{\"b", "\":{}", "} \n", " {\"c\":2} "]);
         for expected in ["{\"a\":1}", "{\"b\":{}}", "{\"c\":2}"] {
-            let value = values.next(identity).await.unwrap().unwrap();
-            assert_eq!(value.to_string(), expected);
+            let value = values.next(text_of).await.unwrap().unwrap();
+            assert_eq!(value, expected);
         }
-        assert_eq!(values.next(identity).await, Ok(None));
-        assert_eq!(values.next(identity).await, Ok(None));
+        assert_eq!(values.next(text_of).await, Ok(None));
+        assert_eq!(values.next(text_of).await, Ok(None));
     }
 
     #[tokio::test]
     async fn marks_in_strings_end_no_long_value() {
         let value = serde_json::json!({"a": "}\\\"{]\\".repeat(PACED_BYTES), "b": [{}]});
-        for piece_bytes in [1, 7, PACED_BYTES, BYTES_MAX] {
+        for piece_bytes in [1, 7, PACED_BYTES, JSON_BYTES_MAX] {
             let text = value.to_string().repeat(2).into_bytes();
             let pieces = Vec::from_iter(text.chunks(piece_bytes).map(Bytes::copy_from_slice));
             let pieces = futures_util::stream::iter(pieces).map(Ok::<_, std::io::Error>);
             let open = pieces.chain(futures_util::stream::pending());
             let mut values = Values::new(Body::from_stream(open), None);
             for _ in 0..2 {
-                let next = values.next(identity).now_or_never();
-                assert_eq!(next, Some(Ok(Some(value.clone()))));
+                let next = values.next(text_of).now_or_never();
+                assert_eq!(next, Some(Ok(Some(value.to_string()))));
             }
         }
     }
@@ -240,19 +275,19 @@ mod tests {
         let line = format!("{{\"a\":\"{}}}\n", "x".repeat(PACED_BYTES));
         let pieces = futures_util::stream::iter([Ok::<_, std::io::Error>(line)]);
         let open = Body::from_stream(pieces.chain(futures_util::stream::pending()));
-        let next = Values::new(open, None).next(drop).now_or_never();
+        let next = Values::new(open, None).next(|_| ()).now_or_never();
         assert!(matches!(next, Some(Err(Trouble::Malformed(_)))));
     }
 
     #[tokio::test]
     async fn the_limit_of_items_holds_for_each_value_of_a_piece() {
         let count = request_items_max() + 1;
-        let mut values = values(&["{}".repeat(count.min(BYTES_MAX / 2)).leak()]);
+        let mut values = values(&["{}".repeat(count.min(JSON_BYTES_MAX / 2)).leak()]);
         let mut found = 0;
-        while values.next(drop).await.unwrap().is_some() {
+        while values.next(|_| ()).await.unwrap().is_some() {
             found += 1;
         }
-        assert_eq!(found, count.min(BYTES_MAX / 2));
+        assert_eq!(found, count.min(JSON_BYTES_MAX / 2));
     }
 
     #[tokio::test]
@@ -260,22 +295,23 @@ mod tests {
         let long = format!("{{\"a\":\"{}\"}}", "x".repeat(PACED_BYTES));
         let turns = Some(crate::http::pacer::tests::without_time());
         let mut values = Values::new(Body::from(format!("{{}}\n{long}")), turns);
-        assert_eq!(values.next(drop).now_or_never(), Some(Ok(Some(()))));
-        assert_eq!(values.next(drop).now_or_never(), None);
+        assert_eq!(values.next(|_| ()).now_or_never(), Some(Ok(Some(()))));
+        assert_eq!(values.next(|_| ()).now_or_never(), None);
     }
 
     #[tokio::test]
     async fn what_is_no_json_is_told_and_an_empty_body_is_nothing() {
-        assert_eq!(values(&[]).only().await, Ok(None));
-        assert_eq!(values(&[" \n"]).only().await, Ok(None));
-        let only = values(&["{} x"]).only().await;
-        assert_eq!(only, Ok(Some(serde_json::json!({}))));
-        let cut = values(&["{\"a\":"]).only().await;
+        assert_eq!(values(&[]).only(text_of).await, Ok(None));
+        assert_eq!(values(&[" \n"]).only(text_of).await, Ok(None));
+        let only = values(&["{} x"]).only(text_of).await;
+        assert_eq!(only, Ok(Some("{}".to_owned())));
+        let cut = values(&["{\"a\":"]).only(text_of).await;
         assert_eq!(cut, Err(Trouble::Malformed("unexpected EOF".to_owned())));
         let dense = format!("[{}0]", "0,".repeat(request_items_max())).leak();
-        assert_eq!(values(&[dense]).only().await, Err(Trouble::TooLarge));
-        let large = "x".repeat(BYTES_MAX / 2 + 1).leak();
-        let large = values(&[large, large]).only().await;
-        assert_eq!(large, Err(Trouble::TooLarge));
+        let items = Trouble::Exceeds(Limit::Items(request_items_max()));
+        assert_eq!(values(&[dense]).only(text_of).await, Err(items));
+        let large = "x".repeat(JSON_BYTES_MAX / 2 + 1).leak();
+        let large = values(&[large, large]).only(text_of).await;
+        assert_eq!(large, Err(Trouble::Exceeds(Limit::Bytes)));
     }
 }

@@ -1,8 +1,6 @@
-//! Converts between etcd's messages and JSON, by their descriptors alone, in the format of etcd's
-//! gateway: bytes are base64, 64-bit integers strings, and default values are left out. Names are
-//! those of the protos; input may also use their JSON names.
-//!
-//! Errors have the texts of etcd's gateway, because people search for them.
+//! Writes etcd's messages as JSON, by their descriptors alone, in the format of etcd's gateway:
+//! bytes are base64, 64-bit integers strings, and default values are left out. Names are those of
+//! the protos.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -10,195 +8,13 @@ use std::fmt::Write;
 use bytes::Bytes;
 use prost::encoding::{self, DecodeContext};
 use prost::{DecodeError, Message};
-use prost_reflect::{
-    DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, Value,
-};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value};
 use serde_json::Value as Json;
 
 use super::base64;
 
 /// A larger message is not decoded as a whole.
 const WHOLE_BYTES_MAX: usize = 16 << 10;
-
-/// What is wrong with the JSON, in the words of etcd's gateway.
-pub(super) type Malformed = String;
-
-/// Reads a message. Unknown fields are ignored, as in etcd.
-///
-/// # Errors
-/// [`Malformed`]: a value does not have the type of its field.
-pub(super) fn read(
-    json: &Json,
-    descriptor: &MessageDescriptor,
-) -> Result<DynamicMessage, Malformed> {
-    let mut message = DynamicMessage::new(descriptor.clone());
-    let object = match json {
-        Json::Object(object) => object,
-        Json::Null => return Ok(message),
-        other => return Err(mismatch(other, "map[string]json.RawMessage")),
-    };
-    for (name, value) in object {
-        let field = descriptor
-            .get_field_by_name(name)
-            .or_else(|| descriptor.get_field_by_json_name(name));
-        let Some(field) = field else { continue };
-        if value.is_null() {
-            continue;
-        }
-        message.set_field(&field, read_field(value, &field)?);
-    }
-    Ok(message)
-}
-
-fn read_field(json: &Json, field: &FieldDescriptor) -> Result<Value, Malformed> {
-    if !field.is_list() {
-        return read_value(json, &field.kind());
-    }
-    let Json::Array(items) = json else {
-        return Err(mismatch(json, "[]json.RawMessage"));
-    };
-    let items: Result<_, _> = items
-        .iter()
-        .map(|item| read_value(item, &field.kind()))
-        .collect();
-    items.map(Value::List)
-}
-
-fn read_value(json: &Json, kind: &Kind) -> Result<Value, Malformed> {
-    match kind {
-        Kind::Message(descriptor) if !json.is_null() => read(json, descriptor).map(Value::Message),
-        // etcd's gateway crashes here.
-        Kind::Message(_) => Err(mismatch(json, "map[string]json.RawMessage")),
-        Kind::Bytes => {
-            let text = json.as_str().ok_or_else(|| mismatch(json, "[]uint8"))?;
-            let bytes = base64::decode(text).map_err(|error| error.to_string())?;
-            Ok(Value::Bytes(Bytes::from(bytes)))
-        }
-        Kind::String => {
-            let text = json.as_str().ok_or_else(|| mismatch(json, "string"))?;
-            Ok(Value::String(text.to_owned()))
-        }
-        Kind::Bool => {
-            let bool = json.as_bool().ok_or_else(|| mismatch(json, "bool"))?;
-            Ok(Value::Bool(bool))
-        }
-        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => {
-            integer(json, "int64", Json::as_i64).map(Value::I64)
-        }
-        Kind::Uint64 | Kind::Fixed64 => integer(json, "uint64", Json::as_u64).map(Value::U64),
-        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => integer(json, "int32", |json| {
-            json.as_i64().and_then(|number| i32::try_from(number).ok())
-        })
-        .map(Value::I32),
-        Kind::Uint32 | Kind::Fixed32 => integer(json, "uint32", |json| {
-            json.as_u64().and_then(|number| u32::try_from(number).ok())
-        })
-        .map(Value::U32),
-        Kind::Double => {
-            let number = json.as_f64().ok_or_else(|| mismatch(json, "float64"))?;
-            Ok(Value::F64(number))
-        }
-        Kind::Float => {
-            let number = json.as_f64().ok_or_else(|| mismatch(json, "float32"))?;
-            #[expect(
-                clippy::cast_possible_truncation,
-                reason = "the field holds no more than that"
-            )]
-            Ok(Value::F32(number as f32))
-        }
-        Kind::Enum(descriptor) => read_enum(json, descriptor),
-    }
-}
-
-/// An integer, as a number or a string.
-fn integer<T>(json: &Json, kind: &str, fits: impl Fn(&Json) -> Option<T>) -> Result<T, Malformed> {
-    let quoted;
-    let json = match json {
-        Json::String(text) => {
-            quoted = parse(text.as_bytes())?;
-            &quoted
-        }
-        other => other,
-    };
-    fits(json).ok_or_else(|| match json {
-        Json::Number(number) => {
-            format!("json: cannot unmarshal number {number} into Go value of type {kind}")
-        }
-        other => mismatch(other, kind),
-    })
-}
-
-fn read_enum(json: &Json, descriptor: &EnumDescriptor) -> Result<Value, Malformed> {
-    let Json::String(name) = json else {
-        return integer(json, "int32", |json| {
-            json.as_i64().and_then(|number| i32::try_from(number).ok())
-        })
-        .map(Value::EnumNumber);
-    };
-    match descriptor.get_value_by_name(name) {
-        Some(value) => Ok(Value::EnumNumber(value.number())),
-        None => {
-            let package = descriptor.package_name();
-            let inner = descriptor.full_name()[package.len()..].trim_start_matches('.');
-            let inner = inner.replace('.', "_");
-            Err(format!("unknown value {name:?} for enum {package}.{inner}"))
-        }
-    }
-}
-
-fn mismatch(found: &Json, wanted: &str) -> Malformed {
-    let found = match found {
-        Json::Null => "null",
-        Json::Bool(_) => "bool",
-        Json::Number(_) => "number",
-        Json::String(_) => "string",
-        Json::Array(_) => "array",
-        Json::Object(_) => "object",
-    };
-    format!("json: cannot unmarshal {found} into Go value of type {wanted}")
-}
-
-/// Parses a whole text as JSON.
-pub(super) fn parse(text: &[u8]) -> Result<Json, Malformed> {
-    serde_json::from_slice(text).map_err(|error| explain(&error, text))
-}
-
-/// A parser's error in the words of etcd's gateway.
-pub(super) fn explain(error: &serde_json::Error, text: &[u8]) -> Malformed {
-    if error.is_eof() {
-        return "unexpected EOF".to_owned();
-    }
-    let said = error.to_string();
-    let looking = [
-        ("expected value", "looking for beginning of value"),
-        (
-            "key must be a string",
-            "looking for beginning of object key string",
-        ),
-        (
-            "trailing comma",
-            "looking for beginning of object key string",
-        ),
-        ("expected `:`", "after object key"),
-        ("expected `,` or `}`", "after object key:value pair"),
-        ("expected `,` or `]`", "after array element"),
-        ("invalid escape", "in string escape code"),
-        ("control character", "in string literal"),
-        ("invalid number", "in numeric literal"),
-        ("trailing characters", "after top-level value"),
-    ];
-    let found = looking.iter().find(|(ours, _)| said.starts_with(ours));
-    let line = text
-        .split(|byte| *byte == b'\n')
-        .nth(error.line().saturating_sub(1));
-    let byte = line.and_then(|line| line.get(error.column().saturating_sub(1)));
-    match (found, byte) {
-        (Some((_, looking)), Some(byte)) => {
-            format!("invalid character '{}' {looking}", byte.escape_ascii())
-        }
-        _ => said,
-    }
-}
 
 fn write(message: &DynamicMessage, to: &mut String) {
     to.push('{');
@@ -338,8 +154,9 @@ pub(super) fn transcode(
 
 #[cfg(test)]
 mod tests {
-    use prost_reflect::{DescriptorPool, ReflectMessage};
+    use prost_reflect::DescriptorPool;
 
+    use super::super::read::{Malformed, check_syntax, encode};
     use super::*;
 
     fn descriptor(name: &str) -> MessageDescriptor {
@@ -351,10 +168,9 @@ mod tests {
 
     /// Reads a message from JSON and writes it again.
     fn round(name: &str, text: &str) -> Result<String, Malformed> {
-        let message = read(&parse(text.as_bytes())?, &descriptor(name))?;
-        let written =
-            transcode(message.encode_to_vec().into(), &message.descriptor()).expect("just encoded");
-        Ok(written)
+        check_syntax(text.as_bytes()).map_err(|it| it.malformed)?;
+        let encoded = encode(text.as_bytes(), &descriptor(name))?;
+        Ok(transcode(encoded.into(), &descriptor(name)).expect("just encoded"))
     }
 
     fn range(text: &str) -> Result<String, Malformed> {
@@ -466,6 +282,53 @@ mod tests {
     fn text_is_escaped() {
         let text = r#"{"name":"a\"b\\\u0007ü"}"#;
         let written = round("etcdserverpb.AuthUserAddRequest", text).unwrap();
-        assert_eq!(parse(written.as_bytes()), parse(text.as_bytes()));
+        let parse = |text| serde_json::from_str::<Json>(text).unwrap();
+        assert_eq!(parse(&written), parse(text));
+    }
+
+    #[test]
+    fn the_last_of_a_repeated_name_counts() {
+        let text = r#"{"success":[{},{}],"failure":[{}],"success":[{}],"failure":null}"#;
+        let written = round("etcdserverpb.TxnRequest", text).unwrap();
+        assert_eq!(written, r#"{"success":[{}]}"#);
+    }
+
+    #[test]
+    fn every_kind_of_field_is_read() {
+        for (name, text) in [
+            (
+                "WatchRequest",
+                r#"{"create_request":{"filters":["NODELETE","NOPUT"],"prev_kv":true}}"#,
+            ),
+            ("WatchRequest", r#"{"progress_request":{}}"#),
+            ("MemberRemoveRequest", r#"{"ID":"18446744073709551615"}"#),
+            ("MemberAddRequest", r#"{"peerURLs":["a",""]}"#),
+            ("Compare", r#"{"result":-1,"version":"0"}"#),
+        ] {
+            assert_eq!(round(&format!("etcdserverpb.{name}"), text).unwrap(), text);
+        }
+    }
+
+    #[test]
+    fn refusals_are_short_and_never_the_parsers_own() {
+        let long = format!(r#"{{"sort_order":"{}"}}"#, "x".repeat(1 << 20));
+        assert!(range(&long).unwrap_err().len() < 200);
+        for (text, said) in [
+            (r#"{"limit":1e999}"#, "json: a number is out of range"),
+            (
+                r#"{"limit":"[{}]"}"#,
+                "json: cannot unmarshal array into Go value of type int64",
+            ),
+            (
+                "{\"a\":\"\t\"}",
+                "invalid character '\\t' in string literal",
+            ),
+            (
+                "{\"a\":\"\n\"}",
+                "invalid character '\\n' in string literal",
+            ),
+        ] {
+            assert_eq!(range(text), Err(said.to_owned()), "{text}");
+        }
     }
 }

@@ -195,7 +195,7 @@ async fn a_call_reaches_its_service_with_token_and_principal() {
     let text = axum::body::to_bytes(response.into_body(), usize::MAX)
         .await
         .unwrap();
-    let parsed = json::parse(&text).unwrap();
+    let parsed = serde_json::from_slice::<serde_json::Value>(&text).unwrap();
     assert_ne!(parsed["kvs"][0]["value"], value.as_str());
 }
 
@@ -241,7 +241,7 @@ async fn a_large_answer_comes_whole() {
         .await
         .unwrap();
     assert!(text.len() > LARGE_BYTES * 2);
-    let parsed = json::parse(&text).unwrap();
+    let parsed = serde_json::from_slice::<serde_json::Value>(&text).unwrap();
     assert_eq!(parsed["kvs"].as_array().unwrap().len(), 20_000);
 }
 

@@ -17,10 +17,11 @@ use futures_util::stream::SplitStream;
 use futures_util::{SinkExt, Stream, StreamExt};
 use tokio::sync::oneshot;
 
-use super::body::BYTES_MAX;
+use super::body::Limit;
 use crate::admission::SharedIntake;
 use crate::context::CallContext;
 use crate::http::meter::Meter;
+use crate::http::oversize::JSON_BYTES_MAX;
 
 /// The subprotocol before the token, which is confirmed to the caller.
 const PROTOCOL: &str = "Bearer";
@@ -48,7 +49,11 @@ where
     let intake = parts.extensions.remove::<SharedIntake>();
     let extensions = parts.extensions;
     let footprint = CallContext::of(&extensions).footprint.clone();
-    let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(BYTES_MAX);
+    let upgrade = upgrade
+        .protocols([PROTOCOL])
+        .max_message_size(JSON_BYTES_MAX);
+    // Refuses a frame by its announced length.
+    let upgrade = upgrade.max_frame_size(JSON_BYTES_MAX);
     let upgrade = upgrade.read_buffer_size(READ_BYTES);
     let serve = async move |socket: WebSocket| {
         let _intake = intake;
@@ -87,22 +92,33 @@ where
 fn values(
     said: SplitStream<WebSocket>,
 ) -> (
-    impl Stream<Item = Result<Bytes, Infallible>> + Send,
+    impl Stream<Item = Result<Bytes, Limit>> + Send,
     oneshot::Receiver<Infallible>,
 ) {
     let (reading, left) = oneshot::channel::<Infallible>();
-    let lines = futures_util::stream::unfold((said, reading), async |(mut said, reading)| {
+    let lines = futures_util::stream::unfold((Some(said), reading), async |(said, reading)| {
+        let Some(mut said) = said else {
+            // The socket cannot be read any more, and the error still has to be sent.
+            return std::future::pending().await;
+        };
         loop {
             let data = match said.next().await? {
                 Ok(Message::Text(text)) => Bytes::from(text),
                 Ok(Message::Binary(data)) => data,
                 // The socket answers these itself.
                 Ok(Message::Ping(_) | Message::Pong(_)) => continue,
-                Ok(Message::Close(_)) | Err(_) => return None,
+                Ok(Message::Close(_)) => return None,
+                Err(error) => {
+                    let is_too_large = matches!(
+                        error.into_inner().downcast_ref(),
+                        Some(tungstenite::Error::Capacity(_))
+                    );
+                    return is_too_large.then_some((Err(Limit::Bytes), (None, reading)));
+                }
             };
             let mut line = BytesMut::from(data);
             line.extend_from_slice(b"\n");
-            return Some((Ok(line.freeze()), (said, reading)));
+            return Some((Ok(line.freeze()), (Some(said), reading)));
         }
     });
     (lines, left)
