@@ -1,5 +1,7 @@
 //! Reads JSON values from a request's body, one by one, as they arrive.
 
+use std::error::Error as _;
+
 use axum::body::{Body, BodyDataStream};
 use bytes::{Buf, BytesMut};
 use futures_util::StreamExt;
@@ -216,7 +218,8 @@ impl Values {
             Some(Ok(bytes)) => json.extend_from_slice(&bytes),
             // A WebSocket finds a message too large before it has arrived.
             Some(Err(error)) => {
-                let limit = error.into_inner().downcast::<Limit>();
+                let mut causes = std::iter::successors(error.source(), |it| (*it).source());
+                let limit = causes.find_map(|cause| cause.downcast_ref());
                 return Err(limit.map_or(Trouble::Gone, |limit| Trouble::Exceeds(*limit)));
             }
         }
