@@ -812,16 +812,8 @@ mod tests {
     #[test]
     fn no_sync_succeeds_in_a_directory_that_is_gone() {
         let replace = |path: &Path| {
-            let old = path.with_extension("old");
-            fs::rename(path, &old).unwrap();
-            let mut copy = std::process::Command::new("cp");
-            assert!(
-                copy.arg("-a")
-                    .args([&old, path])
-                    .status()
-                    .unwrap()
-                    .success()
-            );
+            fs::rename(path, path.with_extension("old")).unwrap();
+            DataDir::open_or_create(path, MINE).unwrap();
         };
         let accidents: [fn(&Path); 4] = [
             |path| fs::remove_dir_all(path).unwrap(),
