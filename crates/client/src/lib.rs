@@ -68,7 +68,7 @@ pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
 pub use quorate_types::{
     Assignment, ClusterIdentity, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL,
-    FencingToken, GroupName, HostedShard, MaintenanceWindow, Member, NameError, NodeHealth,
+    FencingToken, GroupName, HostedShard, Lag, MaintenanceWindow, Member, NameError, NodeHealth,
     NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
     OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
     ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,

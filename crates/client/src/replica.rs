@@ -10,6 +10,7 @@ mod driver;
 mod giving;
 mod handle;
 mod host;
+mod lag;
 
 use std::io;
 

@@ -38,14 +38,14 @@ impl Tokens {
     /// poll, so [`Floor::admit`] alone does not rule that out.
     pub(crate) fn admit(&self, floor: Floor, down: &NodeDown) -> Result<(), Error> {
         match down {
-            NodeDown::Directive(Directive { tenure, kind, .. }) => match kind {
-                DirectiveKind::Poll { token, .. }
-                | DirectiveKind::Prepare { token, .. }
-                | DirectiveKind::Activate { token, .. } => {
-                    self.lock().admit(floor, &tenure.group, *token)
-                }
-                _ => Ok(()),
-            },
+            NodeDown::Directive(Directive {
+                tenure,
+                kind:
+                    DirectiveKind::Poll { token, .. }
+                    | DirectiveKind::Prepare { token, .. }
+                    | DirectiveKind::Activate { token, .. },
+                ..
+            }) => self.lock().admit(floor, &tenure.group, *token),
             NodeDown::Standing { tenures, .. } => {
                 let mut seen = self.lock();
                 // A successor has no token yet.

@@ -368,6 +368,7 @@ impl State {
         if self.has(Rule::Planners) {
             self.shard_writer().retire_level2_timers(cx);
             self.claim_live_names();
+            self.reconsider_failing_holders(cx);
             let now = self.now();
             Arc::make_mut(&mut self.record).extend_key_history(now, self.members.keys());
         }

@@ -21,6 +21,7 @@ mod orders;
 mod poll;
 pub(crate) mod rare;
 mod releases;
+pub(crate) mod replacement;
 mod report;
 mod seats;
 pub(crate) mod set;
@@ -30,6 +31,8 @@ pub(crate) mod standing;
 pub(crate) mod stored;
 mod succession;
 pub(crate) mod tally;
+mod trouble;
+mod turnover;
 mod verdict;
 pub(crate) mod voters;
 
@@ -99,6 +102,8 @@ pub struct GroupStore {
     /// Until then no group gets a leader; set by a restore.
     granting_from: ClusterTime,
     polls: voters::PollMemories,
+    turnovers: turnover::Turnovers,
+    troubles: trouble::Troubles,
     derived: Derived,
     /// Of the apply under way; empty between two.
     alike: Alike,

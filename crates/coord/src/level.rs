@@ -159,6 +159,17 @@ rules! {
 
     /// The cluster has a random identity, which snapshots carry.
     ClusterIdentity = 4,
+
+    /// Leaders of replica sets report the members that lag.
+    LagReports = 4,
+    /// A handover prefers other successors to one that has just failed.
+    FailedSuccessorsWait = 4,
+    /// A holder whose health command keeps failing is replaced.
+    SickHoldersAreReplaced = 4,
+    /// In a group without writes, an answer at position 0 counts if its copy followed the leader.
+    EmptyAnswersCountByCopy = 4,
+    /// A split or merge makes way for the repair of a shard that cannot acknowledge writes.
+    RepairsPrecedeGiving = 4,
 }
 
 impl Rule {

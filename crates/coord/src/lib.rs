@@ -46,6 +46,7 @@ pub use divergences::{DivergenceCommand, DivergenceStore};
 pub use event::{Event, SharedDirective, TenureOf};
 pub use groups::contract::{CONTRACT_VERSIONS, Initiator, TRANSITIONS, Transition, is_listed};
 pub use groups::depose::REPORTS_KEPT_MAX;
+pub use groups::replacement::Sickness;
 pub use groups::{GroupReader, GroupStore};
 pub use policy::Policy;
 

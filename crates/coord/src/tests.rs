@@ -21,4 +21,5 @@ mod shards;
 mod silence;
 mod spreading;
 mod timing;
+mod turnover;
 mod world;

@@ -4,6 +4,7 @@
 //! It runs against a `Cluster`, in ticks. The checks look only at the hosts, and at what the
 //! operator was told and has decided.
 
+mod failovers;
 mod host;
 mod operator;
 
@@ -32,7 +33,7 @@ const REST_MS: u64 = 60_000;
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 16] = [
+pub const EXPECTED: [&str; 21] = [
     LEADER_CHANGES,
     "new leading servers while a step runs",
     "services stopped by steps",
@@ -49,6 +50,11 @@ pub const EXPECTED: [&str; 16] = [
     "followers that fail without their agent",
     "successors of handovers",
     "cancels during a handover",
+    "hosts that fall sick",
+    "sick leaders replaced",
+    "hung leaders replaced",
+    "failovers without writes",
+    "polls that refuse wiped nodes",
 ];
 
 /// A caller of the servers.
@@ -168,7 +174,8 @@ impl World {
             if !self.is_calm() || !self.ordered.is_empty() || is_ordering {
                 busy_ms = self.now_ms;
             } else if !self.has_sidecars || self.is_at_rest() {
-                return self.check_admissions();
+                self.check_admissions()?;
+                return self.try_failovers();
             } else if self.now_ms > busy_ms + REST_MS {
                 return broken("handovers_resume", format!("{:?}", self.freshest()));
             }

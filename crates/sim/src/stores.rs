@@ -10,6 +10,7 @@ mod node;
 mod operations;
 mod operator;
 mod servers;
+mod sickness;
 
 use std::collections::BTreeMap;
 
@@ -33,7 +34,7 @@ const TTL_MS: u64 = 600;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 15] = [
+pub const EXPECTED: [&str; 19] = [
     LEADER_CHANGES,
     "new leading servers during a poll",
     "new leading servers during a change of a replica set",
@@ -49,6 +50,10 @@ pub const EXPECTED: [&str; 15] = [
     "nodes restarted by steps",
     "disks wiped by steps",
     "steps on nodes that are down",
+    "reports of lag",
+    "leaders replaced that were cut off",
+    "handovers to a follower that hangs",
+    "drains beside a follower that hangs",
 ];
 
 /// A caller of the servers.
@@ -104,6 +109,10 @@ struct World {
     wipes: bool,
     restores: bool,
     operates: bool,
+    /// Whether leaders report the members that lag.
+    reports_lag: bool,
+    /// The shards were whole, and one more fault is tried. Writes go on, and the operator rests.
+    is_in_trial: bool,
     counts: Counts,
     traces: bool,
 }
@@ -137,6 +146,8 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         backup: Backup::None,
         agents: Vec::new(),
         checker: Checker::default(),
+        reports_lag: true,
+        is_in_trial: false,
         counts: Counts::new(),
         traces,
     };
@@ -163,7 +174,15 @@ impl World {
         if self.operates {
             self.start_agents();
         }
-        while let Some(&(at_ms, queued)) = self.queue.keys().next() {
+        self.run_until(u64::MAX)?;
+        self.try_sickness()
+    }
+
+    /// Runs until this time, or until the calm has made all shards whole.
+    fn run_until(&mut self, end_ms: u64) -> Verdict {
+        while let Some(&(at_ms, queued)) = self.queue.keys().next()
+            && self.now_ms < end_ms
+        {
             if let Some(notice) = self.cluster.next(at_ms, &mut self.counts)? {
                 self.now_ms = self.cluster.now_ms();
                 self.on_notice(notice)?;
@@ -184,6 +203,7 @@ impl World {
                     self.back_up_or_restore();
                 }
                 Event::Restore => {}
+                Event::OperatorTick if self.is_in_trial => {}
                 Event::OperatorTick if self.is_calm() => {
                     if self.on_calm_tick()? {
                         break;

@@ -143,6 +143,8 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         M::NotWell => "it is not known to be healthy, so it may lack data; see `quorate op agents` \
             and `quorate divergence list`. If it is fit, reload its agent without `[health]`, or `quorate op forget` an agent that \
             is gone".into(),
+        M::Lagging => "its copy lags behind the leader, so a handover would only stall writes; \
+            see `quorate shards list`".into(),
         M::InOperation { operation } => format!("operation {operation} works on its data; wait for its end, or cancel it"),
         M::GroupReshards { group } => format!("shard {group:?} is being split or merged; start it afterwards"),
         M::PlanOutdated { group } => format!("the plan has no step for group {group:?}, or that group is gone; make the plan again"),

@@ -86,6 +86,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::PolicyOfSet
         | M::InStep
         | M::NotWell
+        | M::Lagging
         | M::InOperation { .. }
         | M::GroupReshards { .. }
         | M::PlanOutdated { .. }

@@ -351,6 +351,7 @@ pub enum Message {
     PolicyOfSet,
     InStep,
     NotWell,
+    Lagging,
     InOperation {
         operation: OperationNumber,
     },

@@ -37,8 +37,8 @@ pub use operation::{
 pub use pacing::{MaintenanceWindow, NodeHealth, OperationPacing, StepOutcome, StepReport};
 pub use payload::Payload;
 pub use replica::{
-    Assignment, DataPosition, Member, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole,
-    ReplicaSet, Route, SetChange, ShardKey, ShardLeader,
+    Assignment, DataPosition, Lag, Member, PollAnswer, ReplicaDirective, ReplicaReport,
+    ReplicaRole, ReplicaSet, Route, SetChange, ShardKey, ShardLeader,
 };
 pub use shard::{
     HostedShard, ReplicaStatus, SLOTS, ShardMove, ShardOrder, ShardSpec, Slots, slot_of,

@@ -246,6 +246,30 @@ impl PollAnswer {
     }
 }
 
+/// What a leader knows of its followers. It replaces all that it said before in its tenure.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Lag {
+    /// Rises from 1 within a tenure, so that a late report does nothing.
+    pub seq: u64,
+    /// The members that have not kept up for five seconds.
+    pub nodes: Vec<NodeName>,
+    /// Whether no other member has kept up, or even got further, for as long.
+    pub is_cut_off: bool,
+}
+
+impl Lag {
+    /// The report with this number.
+    #[must_use]
+    pub fn new(seq: u64, nodes: Vec<NodeName>, is_cut_off: bool) -> Self {
+        Self {
+            seq,
+            nodes,
+            is_cut_off,
+        }
+    }
+}
+
 /// A node's report about a copy. Repeating one is harmless. Positions are encoded: add variants at
 /// the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -288,6 +312,23 @@ pub enum ReplicaReport {
         /// The shard.
         shard: ShardKey,
     },
+    /// Which of the leader's followers lag. Below feature level 4 its whole request is refused.
+    Lag {
+        /// The shard.
+        shard: ShardKey,
+        /// The leader's token.
+        token: FencingToken,
+        /// The followers.
+        lag: Lag,
+    },
+}
+
+impl ReplicaReport {
+    /// Whether it is a [`Lag`](Self::Lag), which must not share a request with other reports.
+    #[must_use]
+    pub fn is_lag(&self) -> bool {
+        matches!(self, Self::Lag { .. })
+    }
 }
 
 /// Where the keys of some slots are served.

@@ -136,7 +136,7 @@ pub enum Cause {
     WaitedOut,
     /// A deadline passed.
     Overdue,
-    /// The contender reported that it cannot lead.
+    /// The contender reported that it cannot lead, or the holder is unhealthy or cut off.
     Failed,
     /// A handover was called off.
     Aborted,

@@ -2,7 +2,7 @@
 
 use quorate_coord::{Command, NameCommand, SetStep, ShardCommand};
 use quorate_types::{
-    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, Part, PollAnswer,
+    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, Lag, Part, PollAnswer,
     ReplicaDirective, ReplicaReport, Revision, SessionKey, ShardId, ShardKey,
 };
 
@@ -68,7 +68,7 @@ impl World {
 
     fn replica_report(&self, input: &mut Input<'_>) -> ReplicaReport {
         let (shard, data) = (self.shard_key(input), DataId(input.pick([1, 1, 2])));
-        match input.below(5) {
+        match input.below(6) {
             0 => ReplicaReport::Stand {
                 shard,
                 data,
@@ -95,6 +95,16 @@ impl World {
                     .map_or(0, |it| it.version.0);
                 let version = Revision(input.number(version));
                 ReplicaReport::Confirm { shard, version }
+            }
+            4 => {
+                let group = self.state.group(&shard.name);
+                let token = FencingToken(input.number(group.map_or(0, |it| it.token_last.0)));
+                let lag = Lag::new(
+                    input.number(2),
+                    input.several(Self::node),
+                    input.below(2) == 0,
+                );
+                ReplicaReport::Lag { shard, token, lag }
             }
             _ => ReplicaReport::Deleted { shard },
         }

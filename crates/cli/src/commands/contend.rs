@@ -70,8 +70,8 @@ pub(crate) struct ContendArgs {
     publish: Vec<List<String>>,
     /// Shell command that prints how new this node's data is, for groups with the freshest policy:
     /// OFFSET, or TOKEN OFFSET with the fencing token of the last write. It finds QUORATE_GROUP and
-    /// the poll's QUORATE_FENCING_TOKEN in its environment, and has 5 s. Without it the position is
-    /// 0.
+    /// the poll's QUORATE_FENCING_TOKEN in its environment, and has 5 s. A leader also runs it once
+    /// a second until it prints an offset above 0. Without it the position is 0.
     #[arg(long, value_name = "SCRIPT")]
     position_command: Option<String>,
 }

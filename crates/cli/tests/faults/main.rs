@@ -31,6 +31,7 @@ mod recover;
 mod redis;
 mod redis_access;
 mod shard_hosts;
+mod sick_nodes;
 mod silence;
 mod snapshots;
 

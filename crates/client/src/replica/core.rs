@@ -14,6 +14,7 @@ use quorate_types::{
 
 use super::ReplicaLog;
 use super::giving::{Giving, Stage};
+use super::lag::LagWatch;
 
 /// What a leader keeps in memory.
 #[derive(Debug)]
@@ -25,6 +26,7 @@ struct Lead {
     transition: Option<Transition>,
     /// The last attempt to give slots away.
     giving: Option<Giving>,
+    followers: LagWatch,
 }
 
 /// How far a leader is with one change of members.
@@ -166,6 +168,7 @@ impl<L: ReplicaLog> ReplicaCore<L> {
             offsets: BTreeMap::new(),
             transition: None,
             giving: None,
+            followers: LagWatch::default(),
         });
         Ok(())
     }
@@ -252,6 +255,9 @@ impl<L: ReplicaLog> ReplicaCore<L> {
     /// Notes a follower's durable position, and that it lives. It counts only once it has joined
     /// this tenure.
     pub fn note_follower(&mut self, follower: &Member, position: DataPosition) {
+        if let Some(lead) = &mut self.lead {
+            lead.followers.hear(follower, position);
+        }
         if let Some(lead) = self.lead.as_mut().filter(|it| it.token == position.token) {
             // A node has one copy: this bounds the map.
             lead.offsets
@@ -462,6 +468,18 @@ impl<L: ReplicaLog> ReplicaCore<L> {
         self.store_version(version)?;
         self.reported.confirm = true;
         Ok(Some(ReplicaReport::Confirm { shard, version }))
+    }
+
+    /// A report about the followers that lag, if one is due. Call it once a second.
+    pub fn check_followers(&mut self) -> Option<ReplicaReport> {
+        let assignment = self.assignment.as_ref().filter(|it| !it.is_forming)?;
+        let lead = self.lead.as_mut()?;
+        let others = (assignment.set.members.iter()).filter(|it| **it != self.member);
+        Some(ReplicaReport::Lag {
+            lag: lead.followers.check(others, self.log.position())?,
+            shard: assignment.shard.clone(),
+            token: lead.token,
+        })
     }
 
     /// A report that a load, split or merge has got further. Call it every ten seconds.

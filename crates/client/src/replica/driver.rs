@@ -17,6 +17,7 @@ use crate::session::{Session, SessionEvent};
 
 /// How long writes wait for a successor, which may just have died.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+const LAG_INTERVAL: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) enum Input {
@@ -48,6 +49,7 @@ pub(super) struct Driver<S: ReplicaStorage> {
     /// The copies whose deletion has failed.
     undeleted: BTreeSet<ShardKey>,
     progress_at: Instant,
+    lag_at: Instant,
     is_leaving: bool,
 }
 
@@ -80,6 +82,7 @@ impl<S: ReplicaStorage> Driver<S> {
             givers: BTreeMap::new(),
             handovers: BTreeMap::new(),
             progress_at: Instant::now() + PROGRESS_INTERVAL,
+            lag_at: Instant::now() + LAG_INTERVAL,
             is_leaving: false,
             undeleted: BTreeSet::new(),
         }
@@ -290,6 +293,13 @@ impl<S: ReplicaStorage> Driver<S> {
     fn on_tick(&mut self) {
         self.dirty.extend(self.handovers.keys().cloned());
         self.dirty.extend(self.givers.values().cloned());
+        if Instant::now() >= self.lag_at {
+            for replica in self.assigned.values() {
+                let lag = replica.lock().core.check_followers();
+                lag.into_iter().for_each(|it| self.report(it));
+            }
+            self.lag_at = Instant::now() + LAG_INTERVAL;
+        }
         if Instant::now() >= self.progress_at {
             self.progress_at = Instant::now() + PROGRESS_INTERVAL;
             for shard in std::mem::take(&mut self.undeleted) {

@@ -178,7 +178,8 @@ impl<L: ReplicaLog> Replica<L> {
 
     /// Notes a follower's durable position. Call it once for each of its messages, when that
     /// arrives: it also shows that the follower lives. A change of the replica set waits for that,
-    /// so an idle follower has to repeat its position about once a second.
+    /// and a silent follower counts as lagging, so an idle one has to repeat its position about
+    /// once a second.
     pub fn note_follower(&self, follower: &Member, position: DataPosition) {
         let mut locked = self.lock();
         let before = locked.core.acknowledged();

@@ -279,21 +279,33 @@ async fn send_reports(
     session: &Session,
     mut to_send: mpsc::UnboundedReceiver<ReplicaReport>,
 ) -> Error {
-    let mut reports = Vec::new();
-    while to_send.recv_many(&mut reports, BATCH_MAX).await > 0 {
-        while !session.is_over() {
-            match session.report_replicas(&reports).await {
-                Ok(refused) => {
-                    for (_, error) in refused {
-                        tracing::error!(%error, "this node may not contend for a shard that it hosts");
-                    }
-                    break;
-                }
-                Err(error) if is_final(&error) && !session.is_over() => return error,
-                Err(_) => tokio::time::sleep(RETRY).await,
-            }
+    let mut batch = Vec::new();
+    while to_send.recv_many(&mut batch, BATCH_MAX).await > 0 {
+        let (lags, others): (Vec<_>, Vec<_>) = batch.drain(..).partition(ReplicaReport::is_lag);
+        if let Err(error) = send(session, &others).await {
+            return error;
         }
-        reports.clear();
+        // Servers below feature level 4 refuse these. The leader repeats them while members lag.
+        if let Err(error) = send(session, &lags).await {
+            tracing::debug!(%error, "cannot report the members that lag");
+        }
     }
     std::future::pending().await
+}
+
+/// Repeats a request until it is answered, refused for good, or the session is over.
+async fn send(session: &Session, reports: &[ReplicaReport]) -> Result<(), Error> {
+    while !reports.is_empty() && !session.is_over() {
+        match session.report_replicas(reports).await {
+            Ok(refused) => {
+                for (_, error) in refused {
+                    tracing::error!(%error, "this node may not contend for a shard that it hosts");
+                }
+                break;
+            }
+            Err(error) if is_final(&error) && !session.is_over() => return Err(error),
+            Err(_) => tokio::time::sleep(RETRY).await,
+        }
+    }
+    Ok(())
 }

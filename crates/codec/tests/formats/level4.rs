@@ -1,11 +1,11 @@
 //! The commands and the snapshot of feature level 4.
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
-use quorate_coord::{Command, State};
-use quorate_types::{ClusterIdentity, FeatureLevel};
+use quorate_coord::{Command, ShardCommand, State};
+use quorate_types::{ClusterIdentity, FeatureLevel, GroupName, Lag, ReplicaReport, ShardKey};
 
 use crate::level3::{self, apply};
-use crate::values::meta;
+use crate::values::{meta, node};
 use crate::{golden, hex};
 
 const RAISE: Command = Command::RaiseFeatureLevel {
@@ -17,7 +17,21 @@ const IDENTIFY: Command = Command::Identify {
 };
 
 pub(crate) fn commands() -> Vec<Command> {
-    vec![RAISE, IDENTIFY]
+    vec![RAISE, IDENTIFY, report_lag(&level3::state())]
+}
+
+/// The leader of the replica set in the state of level 3 says that it is cut off.
+fn report_lag(state: &State) -> Command {
+    let name = GroupName::new("logs/0000").unwrap();
+    let group = state.group(&name).unwrap();
+    let id = state.shard_reader().membership(&name).unwrap().id;
+    let reports = vec![ReplicaReport::Lag {
+        token: group.token_last,
+        shard: ShardKey { name, id },
+        lag: Lag::new(2, vec![node().name], true),
+    }];
+    let session = state.session(group.holder().unwrap()).unwrap().key;
+    Command::Shards(ShardCommand::Report { session, reports })
 }
 
 /// The state of level 3, with a value in each part that level 4 adds.
@@ -25,6 +39,8 @@ fn state() -> State {
     let mut state = level3::state();
     apply(&mut state, RAISE).unwrap();
     apply(&mut state, IDENTIFY).unwrap();
+    let lag = report_lag(&state);
+    apply(&mut state, lag).unwrap();
     state
 }
 

@@ -200,8 +200,12 @@ impl State {
     ) -> Outcome {
         let name = Name::Agent(offer.node.clone());
         self.roles().check_owner(&name, caller)?;
+        let was_failing = self.group_reader().is_failing(offer.node);
         if self.operation_writer().take_offer(cx, offer)? {
             self.claim_name(name, caller);
+        }
+        if self.group_reader().is_failing(offer.node) != was_failing {
+            self.group_writer().reconsider_holder(cx, offer.node);
         }
         done()
     }

@@ -12,6 +12,7 @@ use crate::command::{Command, Envelope};
 use crate::kv::effort::{key_effort, sum_up_to};
 use crate::kv::{AuthChange, KvCaller, KvOp};
 use crate::level::Rule;
+use crate::operations::command::OperationCommand;
 use crate::overload::OverloadCommand;
 use crate::state::State;
 
@@ -85,6 +86,12 @@ impl State {
                 .asked_command(*change)
                 .map_or(1, |command| self.command_effort(command, enough)),
             Command::Shards(command) => command.effort(&self.shards),
+            // A change of health concerns all groups that the node leads.
+            Command::Operations(OperationCommand::Offer { node, .. })
+                if self.has(Rule::SickHoldersAreReplaced) =>
+            {
+                1 + (self.node(node)).map_or(0, |node| node.load.tenures as usize)
+            }
             Command::Operations(command) => command.effort(self.operation_reader()),
             Command::Names(NameCommand::Adopt { session }) => 1 + self.groups.seat_size(session.id),
             Command::Overload(OverloadCommand::TrimOwnKeys { before }) => {

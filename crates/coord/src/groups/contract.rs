@@ -213,6 +213,27 @@ pub const TRANSITIONS: &[Transition] = {
             &[Contender, Operator, ClusterTime],
             "a better placed contender, and the minimum tenure over",
         ),
+        row(
+            Active,
+            Draining,
+            Failed,
+            &[ClusterTime],
+            "the holder's health command keeps failing, and a healthy successor can be chosen",
+        ),
+        row(
+            Active,
+            Revoking,
+            Failed,
+            &[Holder, ClusterTime],
+            "the holder reaches no follower, and the other members can serve without it",
+        ),
+        row(
+            Draining,
+            Revoking,
+            Failed,
+            &[ClusterTime],
+            "the handover is overdue, and the holder's health command keeps failing",
+        ),
         row(Active, Revoking, Ordered, &[Operator], "a forced transfer"),
         row(
             Active,

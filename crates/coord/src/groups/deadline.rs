@@ -3,7 +3,6 @@
 use quorate_types::{Cause, OverduePolicy, Phase};
 
 use crate::context::Context;
-use crate::groups::handover::Retry;
 use crate::groups::{GroupId, GroupWriter};
 
 /// Most deadlines fired in one apply. The rest stay due, and the leader proposes `Advance` again.
@@ -30,8 +29,11 @@ impl GroupWriter<'_> {
             }
             Phase::Polling => self.settle_poll(cx, id, true),
             Phase::Preparing => self.end_tenure(cx, id, Cause::Overdue, None),
+            Phase::Draining if self.reader().must_force_handover(self.groups.by_id(id)) => {
+                self.revoke_tenure(cx, id, Cause::Failed);
+            }
             Phase::Draining => match self.groups.by_id(id).spec.handover_overdue {
-                OverduePolicy::Abort => self.stop_drain(cx, id, Cause::Overdue, Retry::Later),
+                OverduePolicy::Abort => self.fail_handover(cx, id, Cause::Overdue),
                 OverduePolicy::Revoke => self.revoke_tenure(cx, id, Cause::Overdue),
             },
             Phase::Revoking => unreachable!("the leader waits a revocation out, not cluster time"),

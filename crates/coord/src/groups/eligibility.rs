@@ -32,6 +32,8 @@ pub(crate) enum Purpose {
     LastResort { prepares: bool },
     /// To be named by a transfer.
     BecomeTarget { prepares: bool },
+    /// To get the holder's last writes in a handover.
+    CatchUp,
     /// To take over by a handover. Nothing forces one, so this demands more than an election.
     Succeed,
     /// To take over from a node that a step is about to disrupt.
@@ -40,6 +42,8 @@ pub(crate) enum Purpose {
     CoverForStep,
     /// To count as a leader in reserve when another node gives up its copy of a shard.
     CoverForCopy,
+    /// To vote, and to acknowledge writes, once a holder that is cut off has been replaced.
+    ServeWithoutHolder,
     /// To be trusted with data although a step has worked on its node.
     BeIntact,
     /// To be expected to answer the poll after its own release.
@@ -64,6 +68,8 @@ pub(crate) enum Obstacle {
     Outsider,
     /// The same while the group has a holder. Without one, the poll decides whose copy counts.
     OutsiderUnderHolder,
+    /// The shard's leader has reported that its copy lags.
+    Lagging,
     CoolingDown,
     /// Its cool-down applies even if nobody else is eligible.
     CoolingDownStrictly,
@@ -107,11 +113,15 @@ impl Purpose {
             Return              => (Some(LeadWithOnlyCopy), &[SessionRevoked, Withdrawing]),
             LastResort { .. }   => (Some(Return), &[TenuresMax, PreparingMax, NotInReserve]),
             BecomeTarget { .. } => (Some(StandHealthy), &[TenuresMax, PreparingMax]),
-            Succeed             => (None, &[Unwell]),
+            CatchUp             => (None, &[Lagging]),
+            Succeed             => (Some(CatchUp), &[Unwell]),
             SucceedForStep      => (Some(Succeed), &[Unheard, Restarting]),
-            CoverForStep        => (Some(Stand), &[Unwell, Unheard, Restarting, Outsider]),
+            CoverForStep        => (Some(Stand), &[Unwell, Unheard, Restarting, Outsider, Lagging]),
             CoverForCopy => (None, &[
-                SessionRevoked, Withdrawing, NotOpen, Outsider, Unwell, MayBeRestarted,
+                SessionRevoked, Withdrawing, NotOpen, Outsider, Unwell, MayBeRestarted, Lagging,
+            ]),
+            ServeWithoutHolder => (None, &[
+                SessionRevoked, LacksRole, Withdrawing, Outsider, Unwell, Restarting,
             ]),
             BeIntact            => (None, &[OldSession, Restarting, MayBeWiped]),
             // An unhealthy leader may still serve, and yet give no position. A step that works on
@@ -140,6 +150,8 @@ pub(crate) struct ContenderFacts<'a> {
     pub(super) health: NodeFacts<'a>,
     /// Its copy's part in the replica set, if the group has one.
     pub(super) replica: Option<ReplicaFacts>,
+    /// When a handover to it failed, if that was lately.
+    pub(crate) failed_at: Option<ClusterTime>,
     now: ClusterTime,
     is_revoked: bool,
     has_role: bool,
@@ -150,6 +162,7 @@ pub(crate) struct ContenderFacts<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct ReplicaFacts {
     is_member: bool,
+    is_lagging: bool,
     /// Its host has lost several sessions in a row.
     pub(super) is_unsteady: bool,
 }
@@ -180,6 +193,7 @@ impl<'a> ContenderFacts<'a> {
             Obstacle::InStep => self.is_barred,
             Obstacle::Outsider => is_outsider,
             Obstacle::OutsiderUnderHolder => is_outsider && group.holder().is_some(),
+            Obstacle::Lagging => self.replica.is_some_and(|replica| replica.is_lagging),
             // An order that names the node overrides its cool-down. So does having held the last
             // tenure, or the group might have no leader although its only data are there.
             Obstacle::CoolingDown => self.cooldown().is_some_and(|cooldown| {
@@ -250,6 +264,7 @@ impl<'a> GroupReader<'a> {
             let copy = self.shards.copy_of(group.id, name, id);
             ReplicaFacts {
                 is_member: copy.is_some_and(|copy| copy.is_member),
+                is_lagging: self.groups.is_lagging(group.id, name),
                 is_unsteady: self.shards.is_unsteady(self.now, name),
             }
         });
@@ -260,6 +275,8 @@ impl<'a> GroupReader<'a> {
             node: self.sessions.node(name)?,
             health: self.nodes.facts(name),
             replica,
+            failed_at: (self.groups.trouble(group.id))
+                .and_then(|trouble| trouble.failed_at(id, self.now.time)),
             now: self.now.time,
             is_revoked: session.revoked,
             has_role: self.nodes.may_win(session, &group.key.name),

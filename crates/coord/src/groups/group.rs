@@ -126,6 +126,8 @@ pub enum PendingKind {
     Withdrawal,
     /// A node with less load or a higher rank takes over.
     Spread,
+    /// The holder's health command keeps failing.
+    Unhealthy,
 }
 
 impl PendingKind {
@@ -136,7 +138,14 @@ impl PendingKind {
             Self::Transfer | Self::NodeDrain => Cause::Ordered,
             Self::Withdrawal => Cause::Withdrawn,
             Self::Spread => Cause::Rebalanced,
+            Self::Unhealthy => Cause::Failed,
         }
+    }
+
+    /// Whether somebody asked for it. The others end with their attempt, or with their tenure.
+    #[must_use]
+    pub fn is_requested(self) -> bool {
+        !matches!(self, Self::Spread | Self::Unhealthy)
     }
 }
 
@@ -435,7 +444,7 @@ impl GroupBody {
     /// Whether a transfer, drain or withdrawal is pending, as opposed to a move for balance.
     pub(crate) fn has_requested_handover(&self) -> bool {
         let pending = self.pending.as_ref();
-        pending.is_some_and(|pending| pending.kind != PendingKind::Spread)
+        pending.is_some_and(|pending| pending.kind.is_requested())
     }
 
     /// Whether a contender has a higher priority than the holder, eligible or not.

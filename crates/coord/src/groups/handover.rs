@@ -17,6 +17,8 @@ pub(crate) enum Retry {
     Never,
     /// A node's drain and a withdrawal. They are tried again after a pause.
     Later,
+    /// These and an ordered transfer, after a moment: another successor is there.
+    Soon,
     /// These and an ordered transfer, tried again as soon as there is a possible successor.
     WhenPossible,
 }
@@ -58,8 +60,17 @@ impl GroupReader<'_> {
 }
 
 impl GroupWriter<'_> {
-    /// Settles an active group: starts its pending handover, or records who outranks the holder.
+    /// Settles an active group: replaces a sick holder, or looks for another reason to hand over.
     pub(super) fn settle_active(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        self.note_holder_health(id);
+        if !self.replace_sick_holder(cx, id) {
+            self.settle_pending(cx, id);
+            self.watch_sick_holder(id);
+        }
+    }
+
+    /// Starts an active group's pending handover, or records who outranks the holder.
+    fn settle_pending(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let now = self.now.time;
         let group = self.groups.by_id(id);
         let Some(pending) = &group.pending else {
@@ -144,6 +155,7 @@ impl GroupWriter<'_> {
 
     /// Settles a draining group: replaces a successor that can no longer follow.
     pub(super) fn settle_draining(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        self.note_holder_health(id);
         let group = self.groups.by_id(id);
         let (tenure, key) = self.groups.tenure_of(id);
         let before = tenure.successor.as_ref().map(|s| s.session);
@@ -177,6 +189,22 @@ impl GroupWriter<'_> {
         }
     }
 
+    /// Calls off a handover that was declined or is overdue.
+    pub(super) fn fail_handover(&mut self, cx: &mut Context<'_>, id: GroupId, cause: Cause) {
+        self.note_failed_successor(id);
+        let group = self.groups.by_id(id);
+        // A replica set's leader declines only for its successor. Others may just be busy.
+        let has_another = self.now.has(Rule::FailedSuccessorsWait)
+            && self.shards.has_replica_set(id)
+            && group.pending_to().is_none()
+            && self.reader().contest(group).has_untried_successor();
+        let retry = match has_another {
+            true => Retry::Soon,
+            false => Retry::Later,
+        };
+        self.stop_drain(cx, id, cause, retry);
+    }
+
     /// Calls off a handover: the holder keeps leading under the same tenure.
     pub(super) fn stop_drain(
         &mut self,
@@ -206,15 +234,17 @@ impl GroupWriter<'_> {
             tenure.successor = None;
             let is_kept = |kind| match kind {
                 PendingKind::NodeDrain | PendingKind::Withdrawal => retry != Retry::Never,
-                PendingKind::Transfer => {
-                    retry == Retry::WhenPossible || (merges || is_drained) && retry == Retry::Later
-                }
-                PendingKind::Spread => false,
+                PendingKind::Transfer => match retry {
+                    Retry::Never => false,
+                    Retry::Later => merges || is_drained,
+                    Retry::Soon | Retry::WhenPossible => true,
+                },
+                PendingKind::Spread | PendingKind::Unhealthy => false,
             };
-            let pause = if retry == Retry::WhenPossible {
-                0
-            } else {
-                pause
+            let pause = match retry {
+                Retry::WhenPossible => 0,
+                Retry::Soon => RETRY_MS_MIN,
+                Retry::Never | Retry::Later => pause,
             };
             match &mut group.pending {
                 Some(pending) if is_kept(pending.kind) => pending.not_before = now.plus_ms(pause),

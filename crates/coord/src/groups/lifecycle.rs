@@ -203,8 +203,12 @@ impl GroupWriter<'_> {
             token: tenure.token,
             predecessor: group.predecessor,
         };
-        // Settling then looks for a drain of the new holder's node, and for higher priorities.
-        if group.pending.is_some() || group.is_outranked() {
+        // Settling then looks for a drain of the new holder's node, for higher priorities, and at
+        // its health.
+        if group.pending.is_some()
+            || group.is_outranked()
+            || self.reader().has_failing_holder(group)
+        {
             cx.dirty.insert(id);
         }
         self.direct(cx, holder, &key, kind);
@@ -248,6 +252,7 @@ impl GroupWriter<'_> {
         let now = self.now.time;
         self.note_voters(id);
         self.note_release(id, cause);
+        self.groups.forget_trouble(id);
         let orders_lapse = self.now.has(Rule::FailedTransferLapses);
         let closing_fails = cause == Cause::Closed
             && self.now.has(Rule::UnreadyNodesWait)
@@ -255,6 +260,8 @@ impl GroupWriter<'_> {
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
             record(group, &tenure, now, cause, position);
+            let is_sick = group.is_pending(PendingKind::Unhealthy)
+                || tenure.revoked_for == Some(Cause::Failed);
             if tenure.activated_at.is_some() {
                 let mut known = group.required;
                 if cause == Cause::Released {
@@ -271,12 +278,12 @@ impl GroupWriter<'_> {
                 group.holder_last.clone_from(&tenure.node);
                 // A voluntary handover was about this tenure only. If kept, it would end the same
                 // node's next tenure while that prepares.
-                if group.is_pending(PendingKind::Spread) {
-                    group.pending = None;
-                }
+                group
+                    .pending
+                    .take_if(|pending| !pending.kind.is_requested());
             }
             if let Some(node) = &tenure.node {
-                judge(group, node, &tenure, now, cause);
+                judge(group, node, &tenure, now, cause, is_sick);
                 // A service that exits because it cannot prepare may do so in good order.
                 if closing_fails && tenure.activated_at.is_none() {
                     strike(group, node, now, true);
@@ -500,7 +507,7 @@ pub(super) fn activate(group: &mut GroupBody, now: ClusterTime) {
     if group
         .pending
         .as_ref()
-        .is_some_and(|p| p.from != node || p.from.is_none() || p.kind == PendingKind::Spread)
+        .is_some_and(|p| p.from != node || p.from.is_none() || !p.kind.is_requested())
     {
         group.pending = None;
     }
@@ -532,12 +539,20 @@ fn record(
 }
 
 /// Counts a tenure's end for or against its node. Each failure in a row doubles the cool-down.
-fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTime, cause: Cause) {
+fn judge(
+    group: &mut GroupBody,
+    node: &NodeName,
+    tenure: &Tenure,
+    now: ClusterTime,
+    cause: Cause,
+    is_sick: bool,
+) {
     let is_prepared = tenure.activated_at.is_some();
     let is_deposed = tenure.revoked_for == Some(Cause::Deposed);
-    // However long it was, a deposed tenure does not clear failures. Otherwise a faulty node of
+    let is_faulty = is_deposed || is_sick;
+    // However long it was, a faulty tenure does not clear failures. Otherwise a faulty node of
     // high priority would keep coming back.
-    let lasted = !is_deposed
+    let lasted = !is_faulty
         && tenure
             .activated_at
             .is_some_and(|at| now.ms_since(at) >= group.spec.minimum_tenure_ms);
@@ -560,7 +575,7 @@ fn judge(group: &mut GroupBody, node: &NodeName, tenure: &Tenure, now: ClusterTi
     // Then it is polled with the others.
     let strict =
         !is_prepared || is_deposed && (group.has_complete_release() || !group.is_freshest());
-    if failed || is_deposed {
+    if failed || is_faulty {
         strike(group, node, now, strict);
     }
 }

@@ -14,7 +14,12 @@ use crate::reply::{Outcome, Rejection, done, moving};
 
 impl GroupReader<'_> {
     /// Whether an order may name this node as the next leader.
-    fn check_target(&self, group: &Group, name: &NodeName) -> Result<(), Rejection> {
+    fn check_target(
+        &self,
+        group: &Group,
+        name: &NodeName,
+        mode: TransferMode,
+    ) -> Result<(), Rejection> {
         let node = self.sessions.find_node(name)?;
         let refuse = |why: Message| Err(not_eligible(group, name, why));
         let Some(facts) = self.contender_on(group, name) else {
@@ -32,7 +37,8 @@ impl GroupReader<'_> {
                 prepares: group.is_prepared_for(),
             }
         };
-        let Some(obstacle) = facts.obstacle(purpose) else {
+        let lag = (facts.obstacle(Purpose::CatchUp)).filter(|_| mode == TransferMode::Handover);
+        let Some(obstacle) = facts.obstacle(purpose).or(lag) else {
             return Ok(());
         };
         refuse(match obstacle {
@@ -45,6 +51,7 @@ impl GroupReader<'_> {
             Obstacle::LacksLabel => return check_labels(group, node, self.now),
             Obstacle::InStep => Message::InStep,
             Obstacle::OutsiderUnderHolder => Message::NotAMember,
+            Obstacle::Lagging => Message::Lagging,
             Obstacle::TenuresMax => Message::TenureLimit {
                 limit: node.spec.max_tenures,
             },
@@ -68,7 +75,7 @@ impl GroupWriter<'_> {
         let id = self.groups.find(name)?;
         let group = self.groups.by_id(id);
         if let Some(to) = to {
-            self.reader().check_target(group, to)?;
+            self.reader().check_target(group, to, mode)?;
         }
         let phase = group.phase;
         let from = group.holder_node().cloned();

@@ -111,7 +111,11 @@ impl GroupWriter<'_> {
     fn note_silent(&mut self, id: GroupId, at_deadline: bool) {
         let asked = self.groups.tenure_of(id).0.asked.iter();
         let silent = asked.filter(|(_, answer)| at_deadline && answer.is_none());
-        let silent = silent.map(|(session, _)| *session).collect();
+        // Its health holds handovers back for as long as is needed.
+        let excused = self.reader().failing_last_holder(self.groups.by_id(id));
+        let excused = excused.and_then(|node| self.sessions.session_of(node));
+        let silent = silent.map(|(session, _)| *session);
+        let silent = silent.filter(|session| Some(*session) != excused).collect();
         if self.now.has(Rule::CountedPolls) {
             self.groups.poll_memory_mut(id).silent = silent;
         }

@@ -1,13 +1,15 @@
 //! Contenders' reports about tenures: polled, ready, failed, released, declined.
 
 use quorate_text::Message;
-use quorate_types::{Cause, Phase, PollAnswer, Position, Report, SessionKey, TenureId};
+use quorate_types::{
+    Cause, DataPosition, Phase, PollAnswer, Position, Report, SessionKey, TenureId,
+};
 
 use crate::context::Context;
 use crate::groups::commands::{not_eligible, wrong_phase};
-use crate::groups::handover::Retry;
 use crate::groups::lifecycle::strike;
 use crate::groups::{GroupId, GroupWriter};
+use crate::level::Rule;
 use crate::reply::Rejection;
 
 impl GroupWriter<'_> {
@@ -20,6 +22,26 @@ impl GroupWriter<'_> {
         report: Report,
     ) -> Result<(), Rejection> {
         let id = self.groups.reported(tenure)?;
+        self.follow_report(cx, id, key, report)?;
+        if let Report::Polled { position }
+        | Report::Ready { position }
+        | Report::Released {
+            position: Some(position),
+        } = report
+            && position > Position(0)
+        {
+            self.note_data(id);
+        }
+        Ok(())
+    }
+
+    fn follow_report(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: GroupId,
+        key: SessionKey,
+        report: Report,
+    ) -> Result<(), Rejection> {
         let group = self.groups.by_id(id);
         let is_holder = group.holder() == Some(key.id);
         let is_successor = group.successor().is_some_and(|s| s.session == key.id);
@@ -52,8 +74,7 @@ impl GroupWriter<'_> {
             }
             Report::Released { .. } => Err(wrong_phase(group, Message::CannotRelease)),
             Report::Declined if is_holder && group.phase == Phase::Draining => {
-                // The holder refused a transfer, so that is not tried again.
-                self.stop_drain(cx, id, Cause::Aborted, Retry::Later);
+                self.fail_handover(cx, id, Cause::Aborted);
                 Ok(())
             }
             Report::Declined => Err(wrong_phase(group, Message::CannotDecline)),
@@ -96,7 +117,11 @@ impl GroupWriter<'_> {
         {
             let memory = self.groups.poll_memory_mut(id);
             memory.answers.push((key.id, answer));
-            (memory.has_tokens, memory.has_seen_data) = (true, true);
+            memory.has_tokens = true;
+            memory.has_seen_data |= !self.now.has(Rule::EmptyAnswersCountByCopy);
+            if answer.position > DataPosition::default() {
+                self.note_data(id);
+            }
         }
     }
 
@@ -108,7 +133,7 @@ impl GroupWriter<'_> {
     ) -> Result<(), Rejection> {
         let group = self.groups.by_id(id);
         match group.phase {
-            // The report was repeated after a reconnect.
+            // The report was repeated after a reconnect, or tells of the first write.
             Phase::Active => Ok(()),
             Phase::Preparing => {
                 if let Some(required) = group.required.filter(|required| position < *required) {

@@ -10,7 +10,8 @@ use quorate_types::{BATCH_MAX, ClusterTime, NodeAdmission, NodeName, Phase, Sess
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
-use crate::groups::elect::{Bid, best};
+use crate::groups::elect::Bid;
+use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Group, PendingKind};
 use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
@@ -216,14 +217,15 @@ impl GroupReader<'_> {
         bids.retain(|bid| {
             let receiver = expected(self.sessions.filed_node(&bid.node));
             bid.condition == Condition::Well
+                && contest.may(bid, Purpose::CatchUp)
                 && bid.is_ranked_at_least(&holder)
                 && evens_out(donor, receiver, moved)
         });
-        match best(bids, &group.key.name) {
+        match contest.best_successor(bids) {
             None => Movable::No,
             Some(_) if group.calm_until > self.now.time => Movable::Young(group.calm_until),
             Some(_) if self.poll_would_wait(group) => Movable::No,
-            Some((bid, _)) => Movable::To(Box::new(bid)),
+            Some(bid) => Movable::To(Box::new(bid)),
         }
     }
 }

@@ -7,7 +7,7 @@ use quorate_types::{
     Cause, ClusterTime, FaultReport, GroupKey, GroupName, GroupSpec, Phase, Predecessor,
     ProposedConfiguration, REASON_BYTES_MAX, Revision, SessionId,
 };
-use serde::Deserializer;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::groups::alike::Alike;
 use crate::groups::depose::REPORTS_KEPT_MAX;
@@ -15,6 +15,8 @@ use crate::groups::group::{COOLDOWNS_MAX, Group, GroupBody, HISTORY_MAX, Tenure}
 use crate::groups::keys::texts;
 use crate::groups::map::GroupMap;
 use crate::groups::spread::{Balance, Sweep};
+use crate::groups::trouble::Troubles;
+use crate::groups::turnover::Turnovers;
 use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::snapshot::bounded;
 use crate::snapshot::ensure;
@@ -22,7 +24,25 @@ use crate::snapshot::ensure;
 /// The stored fields. The format interleaves them with those of the sessions.
 type Parts = (GroupId, GroupMap, Balance, Sweep, ClusterTime);
 
+/// What level 4 adds to a snapshot.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Level4Part {
+    turnovers: Turnovers,
+    troubles: Troubles,
+}
+
 impl GroupStore {
+    pub(crate) fn level4_part(&self) -> Level4Part {
+        Level4Part {
+            turnovers: self.turnovers.clone(),
+            troubles: self.troubles.clone(),
+        }
+    }
+
+    pub(crate) fn load_level4_part(&mut self, part: Level4Part) {
+        (self.turnovers, self.troubles) = (part.turnovers, part.troubles);
+    }
+
     pub(crate) fn into_parts(self) -> Parts {
         (
             self.last,
@@ -181,6 +201,10 @@ impl GroupReader<'_> {
             }),
             || "it remembers too much of reports".into(),
         )?;
+        ensure(
+            self.groups.trouble(group.id).is_none() || group.holder().is_some(),
+            || "its trouble outlived its tenure".into(),
+        )?;
         ensure(group.heir.is_none(), || "an heir outlived its apply".into())?;
         ensure(!group.deleting || group.phase == Phase::Revoking, || {
             "it should be gone".into()
@@ -287,6 +311,7 @@ impl GroupWriter<'_> {
         self.groups.granting_from = granting_from;
         self.groups.balance = Balance::default();
         self.groups.sweep = Sweep::default();
+        self.groups.troubles = Troubles::default();
         let created = self.now.revision;
         let mut alike = Alike::default();
         for group in self.groups.by_id.clone().iter() {

@@ -22,7 +22,27 @@ impl Contest<'_> {
             // Once chosen, an unready successor is no reason to pass over the other contenders.
             bids.retain(|bid| bid.condition != Condition::Unready && self.may_succeed(holder, bid));
         }
+        self.best_successor(bids)
+    }
+
+    /// The best of these bids. Of healthy contenders only those count that are likeliest to catch
+    /// up: first they must not lag, and if all have failed, it is the turn of the earliest.
+    pub(super) fn best_successor(&self, mut bids: Vec<Bid>) -> Option<Bid> {
+        let doubt = |bid: &Bid| {
+            let facts = self.facts(bid.session).filter(|_| !bid.is_ordered())?;
+            let is_well = facts.health.condition == Condition::Well;
+            is_well.then(|| (!facts.may(Purpose::CatchUp), facts.failed_at))
+        };
+        let least = bids.iter().filter_map(doubt).min();
+        bids.retain(|bid| doubt(bid) <= least);
         best(bids, &self.group.key.name).map(|(bid, _)| bid)
+    }
+
+    /// Whether a handover would go to a successor that has not failed lately.
+    pub(super) fn has_untried_successor(&self) -> bool {
+        let next = self.choose_successor();
+        let next = next.and_then(|bid| self.facts(bid.session));
+        next.is_some_and(|facts| facts.failed_at.is_none())
     }
 
     /// Whether the group may pass from one contender to another by a handover.
@@ -60,7 +80,7 @@ impl Contest<'_> {
                 && bid.condition != Condition::Unready
                 && self.may(bid, Purpose::Succeed)
         });
-        best(bids, &self.group.key.name).map(|(bid, _)| bid)
+        self.best_successor(bids)
     }
 
     /// Whether some replica could lead but for its cool-down, or an operator's cordon or drain.

@@ -7,6 +7,7 @@ use quorate_types::{
 };
 
 use crate::groups::group::Group;
+use crate::groups::turnover::Origin;
 use crate::groups::voters::PollMemory;
 use crate::groups::{GroupId, GroupReader};
 
@@ -71,6 +72,7 @@ pub(super) struct Answer {
     pub(super) session: SessionId,
     pub(super) node: NodeName,
     pub(super) full: PollAnswer,
+    origin: Origin,
 }
 
 impl Answer {
@@ -187,7 +189,7 @@ impl Tally {
     }
 
     /// Counts answers that do not say which copy gives them. One at position 0 may be of a new or
-    /// wiped disk, so it counts only if the group has never shown data.
+    /// wiped disk, so it counts only if the group has never shown data, and by its [`Origin`].
     pub(super) fn count_nodes(
         &self,
         group: &Group,
@@ -207,10 +209,13 @@ impl Tally {
         let has_no_data = is_empty && memory.is_none_or(|memory| !memory.has_seen_data);
         let counts = |answer: &&Answer| {
             let is_voter = voters.is_empty() || voters.contains(&answer.node);
-            is_known
-                || is_voter && (has_no_data || answer.full.position > DataPosition::default())
-                // Nodes that keep no positions always answer 0, and may change their names.
-                || has_no_data && named.is_none()
+            let has_no_writes = has_no_data
+                && match answer.origin {
+                    Origin::Follower => is_voter,
+                    Origin::Unknown => voters.is_empty(),
+                    Origin::Anonymous => is_voter || named.is_none(),
+                };
+            is_known || has_no_writes || is_voter && answer.full.position > DataPosition::default()
         };
         let counted: Vec<_> = self.answers.iter().filter(counts).collect();
         // A leader that has released has all acknowledged writes while its session lasts. Without
@@ -276,6 +281,7 @@ impl<'a> GroupReader<'a> {
                 session: *session,
                 node,
                 full: found.map_or(plain, |(_, answer)| *answer),
+                origin: self.origin(group, *session),
             });
         }
         tally

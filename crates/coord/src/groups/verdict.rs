@@ -19,6 +19,8 @@ pub(super) struct Poll<'a> {
     memory: Option<&'a PollMemory>,
     /// Whether the last poll's winner has failed as the leader since, or is not to lead.
     is_last_winner_unwanted: bool,
+    /// The last leader, if the poll need not wait for it any longer.
+    excused: Option<&'a NodeName>,
 }
 
 impl<'a> GroupReader<'a> {
@@ -32,7 +34,14 @@ impl<'a> GroupReader<'a> {
                 Electorate::Members { last_winner: Some(winner), .. }
                 if self.is_unwanted(group, &winner.node)),
             electorate,
+            excused: self.failing_last_holder(group).filter(|_| is_overdue),
         }
+    }
+
+    /// The last leader, if its health command fails. It may never answer, though its session lives.
+    pub(super) fn failing_last_holder(&self, group: &'a Group) -> Option<&'a NodeName> {
+        let last = group.holder_last.as_ref();
+        last.filter(|node| self.is_failing(node))
     }
 
     fn is_unwanted(&self, group: &Group, node: &NodeName) -> bool {
@@ -60,6 +69,7 @@ impl Poll<'_> {
         let mut released = group.required.map(|position| position.0);
         match self.electorate {
             Electorate::Nodes { ref voters, spare } => {
+                tally.silent.retain(|node| Some(node) != self.excused);
                 tally.count_nodes(group, self.memory, contest.released_by, voters, spare)?;
                 tally.check_comparable()?;
             }

@@ -18,7 +18,7 @@ use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
 
 /// A node that left this long before a tenure ended is no longer waited for.
-const VOTER_AWAY_MS: u64 = 600_000;
+pub(super) const VOTER_AWAY_MS: u64 = 600_000;
 
 /// A node that contended while the group was led.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub(super) struct PollMemory {
     pub(super) changed: Revision,
     /// The next round repeats one that elected nobody, so it is the same poll.
     pub(super) repeats: bool,
-    /// Whether the nodes keep positions: a poll had a full answer, or one above 0.
+    /// Whether a node has named a position above 0. At level 3 a full answer at 0 also sets it.
     pub(super) has_seen_data: bool,
     /// Whether a node ever gave a full answer, which can have a token.
     pub(super) has_tokens: bool,
@@ -125,6 +125,7 @@ impl GroupStore {
         if self.polls.0.contains_key(&id) {
             self.polls.0.remove(&id);
         }
+        self.forget_turnover(id);
     }
 }
 
@@ -145,9 +146,11 @@ impl<'a> GroupReader<'a> {
             return false;
         }
         let leader = group.holder_node();
+        // The poll does without a leader that is to be replaced, as if that had died.
+        let is_sick = self.keeps_failing(group);
         let answers = |facts: ContenderFacts<'_>| {
             if Some(facts.name()) == leader {
-                facts.may(Purpose::AnswerAsLeader)
+                is_sick || facts.may(Purpose::AnswerAsLeader)
             } else {
                 facts.may(Purpose::AnswerAsFollower)
             }
@@ -159,8 +162,8 @@ impl<'a> GroupReader<'a> {
             _ => voters().collect::<BTreeSet<_>>().len().div_ceil(2),
         };
         // Even with enough answers, a poll waits for all if the others lag behind the leader.
-        // So does one of a group without writes, also for a voter that a step has stopped.
-        group.contenders.len() < needed
+        // One of a group without writes may also need a voter that a step has stopped.
+        group.contenders.len() < needed + usize::from(is_sick)
             || self.silent_contender(group).is_some()
             || !self.contenders(group).all(answers)
             || voters().any(|node| Some(node) != leader && self.nodes.facts(node).steps().is_taken)
@@ -221,6 +224,7 @@ impl GroupWriter<'_> {
         let memory = self.groups.poll_memory_mut(id);
         memory.note_contenders(nodes, now);
         memory.changed = revision;
+        self.note_departure(id);
     }
 
     /// Records the contenders of each group that a session is about to leave.

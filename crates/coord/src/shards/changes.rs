@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::shard_facts::ShardFacts;
+use crate::level::Rule;
 use crate::shards::requests::Trigger;
 use crate::shards::{Replica, ReplicaPhase, Shard, ShardReader, ShardStore, ShardWriter};
 
@@ -229,6 +230,13 @@ impl<'a> ShardReader<'a> {
     pub(super) fn is_change_hopeless(&self, id: GroupId) -> bool {
         match self.shards.change_of(id) {
             Some((SetChange::Members(next), _)) => self.lacks_copies(id, next),
+            // The leader waits for its own writes, and no copy can join meanwhile.
+            Some((SetChange::Give { .. }, _))
+                if self.now.has(Rule::RepairsPrecedeGiving)
+                    && (self.shards.replica_sets_of(id)).any(|set| self.lacks_copies(id, set)) =>
+            {
+                true
+            }
             Some((SetChange::Give { to, token, .. }, _)) => {
                 self.receiver(&to.name, *token).is_none_or(|other| {
                     let taker = self.shards.membership_of(other);

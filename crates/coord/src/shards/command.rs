@@ -52,6 +52,9 @@ impl Subcommand for ShardCommand {
     fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::Planned(_) => Rule::Planners.level(),
+            Self::Report { reports, .. } if reports.iter().any(ReplicaReport::is_lag) => {
+                Rule::LagReports.level()
+            }
             Self::HostReplicas { .. }
             | Self::Report { .. }
             | Self::AcceptLoss { .. }
@@ -152,6 +155,10 @@ fn report_bytes(report: &ReplicaReport) -> usize {
         | ReplicaReport::Confirm { shard, .. }
         | ReplicaReport::Deleted { shard } => key_bytes(shard),
         ReplicaReport::Answer { tenure, .. } => tenure.group.as_str().len(),
+        ReplicaReport::Lag { shard, lag, .. } => {
+            let nodes = lag.nodes.iter().map(|node| node.as_str().len() + 2);
+            key_bytes(shard) + nodes.sum::<usize>()
+        }
         _ => 0,
     }
 }

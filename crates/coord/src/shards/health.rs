@@ -72,6 +72,7 @@ impl<'a> ShardReader<'a> {
         let is_usable = |replica: &&Replica| {
             replica.has_data()
                 && self.is_replica_ready(id, &replica.node)
+                && !self.groups.is_lagging(id, &replica.node)
                 && !self.shards.is_flapping(&replica.node, spec, now)
         };
         shard.replicas.iter().filter(is_usable).count()

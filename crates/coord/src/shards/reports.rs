@@ -145,6 +145,11 @@ impl ShardWriter<'_> {
                     let order = (node.clone(), shard.clone());
                     cx.changed |= self.sets_mut().deletions.remove(&order).is_some();
                 }
+                ReplicaReport::Lag { shard, token, lag } => {
+                    if let Some(id) = self.reader().find_by_key(shard) {
+                        self.group_writer().note_lag(cx, id, (key.id, *token), lag);
+                    }
+                }
                 _ => {}
             }
         }

@@ -163,7 +163,8 @@ fn hand_over(draft: &mut Draft<ShardTrial<'_>>, reader: ShardReader<'_>, id: Gro
         let weight = load.map(|load| load.weight + load.incoming_weight);
         let is_ailing = reader.shards.is_unsteady(reader.now, node)
             || reader.nodes.facts(node).condition == Condition::Failing;
-        (is_ailing, weight)
+        let facts = reader.group_reader().contender_on(group, node);
+        (is_ailing, facts.and_then(|facts| facts.failed_at), weight)
     });
     for heir in heirs {
         if propose(draft, reader, id, SetStep::HandOver(heir.clone())) {

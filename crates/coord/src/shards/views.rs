@@ -48,6 +48,7 @@ impl ShardReader<'_> {
             ReplicaPhase::Surplus | ReplicaPhase::Leaving => ReplicaStatus::Leaving,
             ReplicaPhase::Planned => ReplicaStatus::Planned,
             _ if self.is_away(&replica.node) => ReplicaStatus::Away,
+            _ if self.groups.is_lagging(id, &replica.node) => ReplicaStatus::Loading,
             _ if self.is_replica_ready(id, &replica.node) => ReplicaStatus::Ready,
             _ => ReplicaStatus::Loading,
         }
@@ -83,7 +84,8 @@ impl ShardReader<'_> {
                 .awaits_placement(&shard.set)
                 .then(|| "the leading server is still planning the last order".to_owned())
         };
-        let why = moves
+        let why = (self.lag_in(id, shard))
+            .or(moves)
             .or_else(unplaced)
             .or_else(|| self.shards.lacks_replicas(shard))
             .or_else(stays)
@@ -94,6 +96,20 @@ impl ShardReader<'_> {
             (true, why) => why,
             (false, Some(why)) => Some(format!("nobody leads it; {why}")),
             (false, None) => Some("nobody leads it".to_owned()),
+        }
+    }
+
+    /// What a shard's leader has reported about the followers that are there.
+    fn lag_in(&self, id: GroupId, shard: &Shard) -> Option<String> {
+        let nodes = shard.replicas.iter().map(|replica| &replica.node);
+        let lagging = nodes
+            .filter(|node| self.groups.is_lagging(id, node) && self.stands_as_member(id, node));
+        let lagging: Vec<_> = lagging.map(|node| format!("{node:?}")).collect();
+        match &lagging[..] {
+            [] => None,
+            _ if self.groups.is_cut_off(id) => Some("its leader reaches no follower".to_owned()),
+            [node] => Some(format!("node {node} lags behind the leader")),
+            nodes => Some(format!("nodes {} lag behind the leader", nodes.join(", "))),
         }
     }
 

@@ -4,21 +4,25 @@
 use quorate_types::ClusterIdentity;
 use serde::{Deserialize, Serialize};
 
+use crate::groups;
 use crate::state::State;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Level4 {
     identity: Option<ClusterIdentity>,
+    groups: groups::stored::Level4Part,
 }
 
 impl Level4 {
     pub(super) fn of(state: &State) -> Self {
         Self {
             identity: state.identity,
+            groups: state.groups.level4_part(),
         }
     }
 
     pub(super) fn load(self, state: &mut State) {
         state.identity = self.identity;
+        state.groups.load_level4_part(self.groups);
     }
 }

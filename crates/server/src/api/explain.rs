@@ -143,6 +143,7 @@ pub(super) fn explain(
         pending: pending(group, &found)
             .into_iter()
             .chain(held)
+            .chain(sick_holder(state, group))
             .chain(degraded)
             .chain(way_out)
             .chain(set)
@@ -152,6 +153,22 @@ pub(super) fn explain(
         fault_reports: reports.to_vec(),
         fault_reports_needed: tenure.and_then(|tenure| tenure.reports_needed),
     })
+}
+
+/// Why the holder is to be replaced, while that waits.
+fn sick_holder(state: &coord::State, group: &coord::Group) -> Option<String> {
+    let sickness = state.group_reader().sickness(group);
+    let what = match sickness.filter(|_| group.phase == Phase::Active)? {
+        coord::Sickness::Failing => {
+            "the holder's health command keeps failing; it is replaced once a healthy node can \
+             take over. See `quorate op agents`"
+        }
+        coord::Sickness::CutOff => {
+            "the holder reaches no follower; it is replaced if enough healthy members outlast \
+             their TTL. See `quorate shards list`"
+        }
+    };
+    Some(what.to_owned())
 }
 
 /// Why handovers wait for other nodes, and the way out.
@@ -173,9 +190,9 @@ fn held_handover(state: &coord::State, group: &coord::Group) -> Option<String> {
         ))
     } else {
         (waits && state.group_reader().awaits_healthy_successor(group)).then(|| {
-            "the handover waits: no other open node is known to be healthy, or it has just failed to \
-             prepare. See `quorate op agents`; if a check is broken, reload its agent without \
-             `[health]`"
+            "the handover waits: no other open node is known to be healthy, or it lags, or has \
+             just failed to prepare. See `quorate op agents` and `quorate shards list`; if a check \
+             is broken, reload its agent without `[health]`"
                 .to_owned()
         })
     }
@@ -336,6 +353,7 @@ fn pending(group: &coord::Group, found: &coord::Explanation) -> Vec<String> {
             coord::PendingKind::NodeDrain => "the holder's node is being drained",
             coord::PendingKind::Withdrawal => "the holder withdrew",
             coord::PendingKind::Spread => "a lighter or higher-ranked node takes over",
+            coord::PendingKind::Unhealthy => "the holder's health command keeps failing",
         };
         let to = pending
             .to

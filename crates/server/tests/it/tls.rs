@@ -377,8 +377,8 @@ async fn tls_is_turned_on_one_server_at_a_time_and_then_required() {
     cluster.leader().await;
     let hosts = [cluster.configs[0].peer_listen.ip().to_string()];
     let files = ["s1", "s2", "s3"].map(|name| Some(authority.issue(name, &hosts)));
-    for at in 0..2 {
-        restart_with(&mut cluster, at, files[at].clone()).await;
+    for (at, files) in files.iter().enumerate().take(2) {
+        restart_with(&mut cluster, at, files.clone()).await;
         assert!(accepts_plaintext(&cluster, at));
     }
     // A server may go back, and then is awaited again.

@@ -62,6 +62,10 @@ pub(super) struct Host {
     empty_until_ms: u64,
     /// Its health command hangs until this time, unless the service is down.
     unchecked_until_ms: u64,
+    /// Its health command fails until this time, although its service keeps its session.
+    pub(super) sick_until_ms: u64,
+    /// Its service keeps its session, and follows no directive.
+    pub(super) hangs: bool,
     session: Option<SessionKey>,
     agent: Option<Agent>,
     agent_down_until_ms: u64,
@@ -81,6 +85,8 @@ impl Host {
             shows_lag: false,
             empty_until_ms: 0,
             unchecked_until_ms: 0,
+            sick_until_ms: 0,
+            hangs: false,
             session: None,
             agent: None,
             agent_down_until_ms: 0,
@@ -145,6 +151,10 @@ impl World {
         }
         if self.has_health && self.strikes(600) {
             self.restart_empty(at);
+        }
+        if self.has_health && self.leads(at, &[]) && self.strikes(600) {
+            self.count("hosts that fall sick");
+            self.hosts[at].sick_until_ms = now_ms + self.random.u64(..20_000);
         }
         let group = self.state().group(&groups()[0]);
         let named = group.and_then(|group| group.pending.as_ref()?.to.as_ref());
@@ -371,6 +381,9 @@ impl World {
         if let Some(session) = self.hosts[at].session {
             self.keep_alive(Client::Service(at), session);
             let host = &self.hosts[at];
+            if host.hangs {
+                return;
+            }
             // A compaction blocks its service.
             let is_busy = self.has_sidecars && host.runs_a_step();
             let position = Position(2 - u64::from(host.lags_until_ms > self.now_ms));
@@ -436,6 +449,7 @@ impl World {
             Some(_) => down_health(),
             None if host.announced == Some(Failure::Reported) => down_health(),
             None if host.empty_until_ms > self.now_ms => NodeHealth::Failing("empty".into()),
+            None if host.sick_until_ms > self.now_ms => NodeHealth::Failing("sick".into()),
             None if host.shows_lag && host.lags_until_ms > self.now_ms => {
                 NodeHealth::Failing("lags".into())
             }

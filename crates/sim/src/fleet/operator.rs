@@ -283,7 +283,8 @@ impl World {
             .iter()
             .filter(|it| it.holder().is_some());
         let pending = led.filter_map(|it| it.pending.as_ref());
-        let mut ordered = pending.filter(|it| it.kind != PendingKind::Spread);
+        let mut ordered =
+            pending.filter(|it| !matches!(it.kind, PendingKind::Spread | PendingKind::Unhealthy));
         match ordered.find(|_| self.ordered.is_empty() && !self.has_transfer) {
             Some(left) => broken("operations_end", format!("{left:?} stays")),
             None => Ok(()),

@@ -15,6 +15,7 @@ use quorate_types::{
 
 use super::checker::two_owners;
 use super::log::{Change, Entry, Log, Write};
+use super::sickness::LAG_CHECK_MS;
 use super::{Client, Event, TTL_MS, World};
 use crate::checkers::Verdict;
 
@@ -64,6 +65,8 @@ struct Process {
     waiting: Vec<(ShardKey, DataPosition, Write)>,
     /// Commands that wait until the servers can be reached.
     outbox: Vec<Command>,
+    /// When its leaders next check their followers.
+    lag_check_ms: u64,
 }
 
 impl Default for Process {
@@ -77,6 +80,7 @@ impl Default for Process {
             handovers: BTreeMap::new(),
             waiting: Vec::new(),
             outbox: Vec::new(),
+            lag_check_ms: 0,
         }
     }
 }
@@ -219,6 +223,7 @@ impl World {
             self.keep_session(node);
         }
         self.pull(node);
+        self.check_followers(node);
         self.write(node)?;
         self.settle(node)
     }
@@ -261,6 +266,19 @@ impl World {
             delay_ms,
             Event::Message(index, life, Message::KeepAlive(session, seq)),
         );
+    }
+
+    fn check_followers(&mut self, index: usize) {
+        let process = &mut self.nodes[index].process;
+        if !self.reports_lag || self.now_ms < process.lag_check_ms {
+            return;
+        }
+        process.lag_check_ms = self.now_ms + LAG_CHECK_MS;
+        let reports = (process.cores.values_mut()).filter_map(ReplicaCore::check_followers);
+        for report in reports.collect::<Vec<_>>() {
+            self.count("reports of lag");
+            self.report(index, report);
+        }
     }
 
     fn pull(&mut self, index: usize) {
@@ -308,7 +326,7 @@ impl World {
             .counts
             .entry("writes found at later leaders")
             .or_default() += found;
-        if self.is_calm() {
+        if self.is_calm() && !self.is_in_trial {
             return Ok(());
         }
         let write = Write {

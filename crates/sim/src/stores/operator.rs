@@ -62,7 +62,7 @@ impl World {
     fn strike(&mut self) {
         let index = self.random.usize(..self.nodes.len());
         let until_ms = self.now_ms + self.random.u64(..4 * TTL_MS);
-        let choice = self.random.u8(..13);
+        let choice = self.random.u8(..14);
         self.trace(|| format!("FAULT {choice} of n{index} until {until_ms}"));
         let may_restore = self.restores && !self.is_restored();
         let node = &mut self.nodes[index];
@@ -91,6 +91,8 @@ impl World {
                     other.faults.lags_ms = until_ms;
                 }
             }
+            // Long enough for a leader to be replaced.
+            13 => node.faults.isolated_ms = until_ms + 8 * TTL_MS,
             _ => node.faults.isolated_ms = until_ms,
         }
     }

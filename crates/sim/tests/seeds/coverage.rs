@@ -7,6 +7,7 @@ use quorate_sim::options::Options;
 use quorate_sim::run::run;
 use quorate_sim::stats::Stats;
 use quorate_sim::trace::Trace;
+use quorate_types::Cause;
 
 /// These seeds always run.
 const SEEDS: u64 = 190;
@@ -38,6 +39,10 @@ fn no_checker_is_idle_and_the_whole_table_is_met() {
     }
     let missing: BTreeSet<_> = (0..TRANSITIONS.len())
         .filter(|row| !stats.rows.contains_key(row))
+        // Only the stores and the fleet have sick leaders.
+        .filter(|row| {
+            !(TRANSITIONS[*row].from.is_believed() && TRANSITIONS[*row].cause == Cause::Failed)
+        })
         .collect();
     for row in &missing {
         println!("not met: {:?}", TRANSITIONS[*row]);

@@ -3,7 +3,7 @@
 use proto::assignment::Change;
 use proto::{replica_order, replica_report};
 use quorate_types::{
-    Assignment, ContenderSpec, DataId, DataPosition, DirectiveSeq, DriftBound, FencingToken,
+    Assignment, ContenderSpec, DataId, DataPosition, DirectiveSeq, DriftBound, FencingToken, Lag,
     Member, NodeName, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole, ReplicaSet,
     Revision, Route, SetChange, ShardKey, ShardLeader,
 };
@@ -166,6 +166,11 @@ impl Convert<proto::ReplicaReport> for ReplicaReport {
             Kind::Deleted(shard) => Self::Deleted {
                 shard: decode(shard)?,
             },
+            Kind::Lag(lag) => Self::Lag {
+                shard: decode(lag.shard)?,
+                token: FencingToken(lag.token),
+                lag: Lag::new(lag.seq, decode(lag.nodes)?, lag.is_cut_off),
+            },
         })
     }
 
@@ -199,6 +204,13 @@ impl Convert<proto::ReplicaReport> for ReplicaReport {
                 version: version.0,
             }),
             Self::Deleted { shard } => Kind::Deleted(shard.encode()),
+            Self::Lag { shard, token, lag } => Kind::Lag(proto::LagReport {
+                shard: shard.encode(),
+                token: token.0,
+                seq: lag.seq,
+                nodes: lag.nodes.encode(),
+                is_cut_off: lag.is_cut_off,
+            }),
             other => unreachable!("{other:?} has no encoding"),
         };
         proto::ReplicaReport { kind: Some(kind) }

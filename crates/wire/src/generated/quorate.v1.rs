@@ -937,7 +937,7 @@ pub struct ReplicaDirective {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplicaReport {
-    #[prost(oneof = "replica_report::Kind", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "replica_report::Kind", tags = "1, 2, 3, 4, 5, 6")]
     pub kind: ::core::option::Option<replica_report::Kind>,
 }
 /// Nested message and enum types in `ReplicaReport`.
@@ -954,6 +954,8 @@ pub mod replica_report {
         Confirm(super::ConfirmReport),
         #[prost(message, tag = "5")]
         Deleted(super::ShardKey),
+        #[prost(message, tag = "6")]
+        Lag(super::LagReport),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -995,6 +997,19 @@ pub struct ConfirmReport {
     pub shard: ::core::option::Option<ShardKey>,
     #[prost(uint64, tag = "2")]
     pub version: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LagReport {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<ShardKey>,
+    #[prost(uint64, tag = "2")]
+    pub token: u64,
+    #[prost(uint64, tag = "3")]
+    pub seq: u64,
+    #[prost(string, repeated, tag = "4")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "5")]
+    pub is_cut_off: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RouteReplica {

@@ -12,6 +12,9 @@ use quorate_client::{
 /// How long the command may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How often a leader asks for its position, while that is 0.
+const FIRST_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Answers polls and preparations. Without a command the position is 0.
 #[derive(Clone)]
 pub(super) struct Positions {
@@ -26,6 +29,12 @@ impl Positions {
             SessionEvent::Poll { leadership, .. } => (leadership.clone(), true),
             SessionEvent::Elected { leadership, .. } | SessionEvent::CatchUp { leadership } => {
                 (leadership.clone(), false)
+            }
+            SessionEvent::Active { leadership, .. } => {
+                if let Some(command) = self.command.clone() {
+                    tokio::spawn(report_first_write(command, leadership.clone()));
+                }
+                return;
             }
             _ => return,
         };
@@ -62,6 +71,22 @@ impl Positions {
         }
         drop(leadership.polled(Position(position.offset)));
         Ok(())
+    }
+}
+
+/// Tells the servers once that the group has data, so that they count no empty node's answer.
+async fn report_first_write(command: String, leadership: Leadership) {
+    loop {
+        tokio::time::sleep(FIRST_WRITE_INTERVAL).await;
+        if leadership.valid_until().is_none() {
+            return;
+        }
+        if let Ok(position) = run(&command, &leadership).await
+            && position.offset > 0
+            && leadership.ready(Position(position.offset)).await.is_ok()
+        {
+            return;
+        }
     }
 }
 

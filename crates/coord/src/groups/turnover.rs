@@ -1,0 +1,117 @@
+//! Which copy answers a poll, in a group that has no replica set and has shown no data
+//! (docs/internals/groups.md#groups-without-writes).
+//!
+//! There an answer at position 0 is either the truth about a group without writes, or comes from an
+//! empty disk. Such nodes name no copy, so their session stands for it.
+
+use imbl::OrdMap;
+use quorate_types::{ClusterTime, EPHEMERAL_LABEL, FencingToken, SessionId};
+use serde::{Deserialize, Serialize};
+
+use crate::groups::eligibility::ContenderFacts;
+use crate::groups::group::Group;
+use crate::groups::voters::VOTER_AWAY_MS;
+use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
+use crate::level::Rule;
+
+/// What is known of the copy behind an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// It followed the last leader.
+    Follower,
+    /// It may have taken the place of a copy with data.
+    Unknown,
+    /// Its node keeps no positions, and changes its name with each start.
+    Anonymous,
+}
+
+/// When contenders left during the last active tenure. Its end counts as a departure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Turnover {
+    token: FencingToken,
+    first: ClusterTime,
+    last: ClusterTime,
+    /// Whether any contender had a name that it keeps.
+    has_names: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Turnovers(
+    #[serde(deserialize_with = "crate::snapshot::bounded::map")] OrdMap<GroupId, Turnover>,
+);
+
+fn is_ephemeral(facts: &ContenderFacts<'_>) -> bool {
+    facts.node.spec.labels.contains_key(EPHEMERAL_LABEL)
+}
+
+impl GroupStore {
+    pub(super) fn forget_turnover(&mut self, id: GroupId) {
+        if self.turnovers.0.contains_key(&id) {
+            self.turnovers.0.remove(&id);
+        }
+    }
+}
+
+impl GroupReader<'_> {
+    pub(super) fn origin(&self, group: &Group, session: SessionId) -> Origin {
+        if !self.now.has(Rule::EmptyAnswersCountByCopy) {
+            return Origin::Anonymous;
+        }
+        let Some(facts) = self.contender(group, session) else {
+            return Origin::Unknown;
+        };
+        let turnover = self.groups.turnovers.0.get(&group.id);
+        let memory = self.groups.poll_memory(group.id);
+        let since = facts.contender.since;
+        // One that joined after another had left may be that one, wiped. In time it has caught up.
+        let has_followed = |turnover: &Turnover| {
+            since < turnover.first || since.plus_ms(VOTER_AWAY_MS) <= turnover.last
+        };
+        if is_ephemeral(&facts)
+            && turnover.is_none_or(|turnover| !turnover.has_names)
+            && memory.is_none_or(|memory| !memory.has_tokens)
+        {
+            Origin::Anonymous
+        } else if turnover.is_some_and(has_followed) {
+            Origin::Follower
+        } else {
+            Origin::Unknown
+        }
+    }
+}
+
+impl GroupWriter<'_> {
+    fn may_lack_writes(&self, group: &Group) -> bool {
+        self.now.has(Rule::EmptyAnswersCountByCopy)
+            && group.is_freshest()
+            && !self.shards.has_replica_set(group.id)
+            && (self.groups.poll_memory(group.id)).is_none_or(|memory| !memory.has_seen_data)
+    }
+
+    /// Call it before a contender leaves a led group, and before the tenure ends.
+    pub(super) fn note_departure(&mut self, id: GroupId) {
+        let (group, now) = (self.groups.by_id(id), self.now.time);
+        if !self.may_lack_writes(group) {
+            return;
+        }
+        let known = self.groups.turnovers.0.get(&id);
+        let known = known.filter(|known| known.token == group.token_last);
+        let turnover = Turnover {
+            token: group.token_last,
+            first: known.map_or(now, |known| known.first),
+            last: now,
+            has_names: known.is_some_and(|known| known.has_names)
+                || (self.reader().contenders(group)).any(|facts| !is_ephemeral(&facts)),
+        };
+        self.groups.turnovers.0.insert(id, turnover);
+    }
+
+    /// A contender has named a position above 0. From here on, an answer at 0 is of an empty disk.
+    pub(super) fn note_data(&mut self, id: GroupId) {
+        let group = self.groups.try_by_id(id);
+        if group.is_some_and(|group| self.may_lack_writes(group)) {
+            self.groups.poll_memory_mut(id).has_seen_data = true;
+            self.groups.forget_turnover(id);
+        }
+    }
+}
