@@ -72,6 +72,7 @@ pub fn run(data: &[u8]) {
         hard_state: HardState::default(),
         snapshot,
         entries: Vec::new(),
+        unloaded: Vec::new(),
     };
     let now = Time(1_000_000_000);
     let mut world = World {

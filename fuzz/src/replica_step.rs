@@ -32,6 +32,7 @@ pub fn run(data: &[u8]) {
         incarnation: 7,
         snapshot_entries: 6,
         snapshot_retain: input.below(4),
+        catch_up_bytes_max: 1 << 20,
         calls_max: 8,
         call_timeout: Duration::from_secs(2),
         stall_min: Duration::from_secs(1),
@@ -49,6 +50,7 @@ pub fn run(data: &[u8]) {
                 configuration: configuration(input.flag()),
             },
             entries: Vec::new(),
+            unloaded: Vec::new(),
         },
         state: State::new(),
     };

@@ -12,7 +12,10 @@ use quorate_types::{LogIndex, ReplicaId, Term, Time};
 
 use crate::follower::is_consistent;
 use crate::snapshot::{Chunk, Source};
-use crate::{Consensus, Entry, FatalError, LogPosition, Message, Output, Payload, Role, WriteSeq};
+use crate::{
+    Consensus, Entry, FatalError, LogPosition, Message, Output, Payload, Role, UnloadedSuffix,
+    WriteSeq,
+};
 
 /// For so many failed rounds a pre-candidate takes only committed entries from non-voters.
 pub(crate) const ROUNDS_WARY: u32 = 5;
@@ -155,10 +158,33 @@ impl<C: Payload> Consensus<C> {
         if end <= last || self.configuration().was_removed(from) {
             return;
         }
+        let term = self.hard_state.term;
+        let commit = match self.starts_as_witness(self.config.id) {
+            // The receiver may compact up to this index, so it must be on this witness's disk.
+            true => self.commit.min(self.log.last_durable()),
+            false => self.commit,
+        };
         let base = self.log.base();
         if base.index > last.index || base.term > last.term {
             // The logs can agree only before the base.
-            self.offer_snapshot(from, request, arrived, out);
+            match self.log.unloaded().last_at_most(last.index, last.term) {
+                None => self.offer_snapshot(from, request, arrived, out),
+                // The caller sends without waiting for any write, so the term must be durable.
+                Some(_) if self.hard_state != self.disk.hard_state => {}
+                Some(previous) => {
+                    self.note_told_term(from);
+                    let suffix = UnloadedSuffix {
+                        term,
+                        request,
+                        previous,
+                        through: base.index,
+                        bytes_max: self.config.append_bytes_max,
+                        end,
+                        commit,
+                    };
+                    out.push(Output::SendUnloaded { to: from, suffix });
+                }
+            }
             return;
         }
         let previous = self.log.last_at_most(last.index, last.term);
@@ -166,12 +192,6 @@ impl<C: Payload> Consensus<C> {
             .log
             .batch(previous.index.next(), self.config.append_bytes_max)
             .to_vec();
-        let term = self.hard_state.term;
-        let commit = match self.starts_as_witness(self.config.id) {
-            // The receiver may compact up to this index, so it must be on this witness's disk.
-            true => self.commit.min(self.log.last_durable()),
-            false => self.commit,
-        };
         self.send(
             from,
             Message::Suffix {

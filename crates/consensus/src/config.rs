@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_types::{OrNone, ReplicaId};
 
-use crate::{Entry, HardState, SnapshotMeta};
+use crate::{Entry, HardState, LogPosition, SnapshotMeta};
 
 /// The settings of one replica's core.
 #[derive(Clone, Debug)]
@@ -99,6 +99,11 @@ pub struct Boot<C> {
     /// followers catch up without the snapshot, and a log that contradicts the snapshot (after a
     /// crash between its installation and the purge) is detected and repaired.
     pub entries: Vec<Entry<C>>,
+    /// What precedes `entries` on disk: the position before the log's first entry, then the last
+    /// entry of each term among those that were not loaded. A witness need not load the entries
+    /// before the last of its snapshot. If this is empty, a first entry that the snapshot covers
+    /// only marks where the log starts.
+    pub unloaded: Vec<LogPosition>,
 }
 
 /// Only a leader can do this.

@@ -16,6 +16,7 @@ use crate::seen::{Past, Seen};
 use crate::slow_syncs::SlowSyncs;
 use crate::snapshot::{Chunk, Incoming};
 use crate::transfer::Applying;
+use crate::unloaded::Unloaded;
 use crate::{
     AppendOutcome, Boot, Config, Configuration, Entry, HardState, LogPosition, Message, Output,
     Pace, Payload, PeerProgress, Role, RoundId, SnapshotMeta, Write, WriteSeq,
@@ -145,6 +146,7 @@ impl<C: Payload> Consensus<C> {
             mut hard_state,
             snapshot,
             entries,
+            unloaded,
         } = boot;
         let hard_state_durable = hard_state;
         if snapshot.last.term > hard_state.term {
@@ -155,7 +157,7 @@ impl<C: Payload> Consensus<C> {
                 voted_for: None,
             };
         }
-        let (log, repair) = boot_log(&snapshot, entries);
+        let (log, repair) = boot_log(&snapshot, unloaded, entries);
         assert!(
             log.last().term <= hard_state.term,
             "the log ends in {:?}, beyond the durable term {:?}",
@@ -487,6 +489,12 @@ impl<C: Payload> Consensus<C> {
         self.log.last_durable()
     }
 
+    /// The position before the first entry on disk.
+    #[must_use]
+    pub fn log_start(&self) -> LogPosition {
+        self.log.start()
+    }
+
     /// The first entry in memory; the end plus one if there is none.
     #[must_use]
     pub fn first_index(&self) -> LogIndex {
@@ -704,6 +712,7 @@ impl<C: Payload> Consensus<C> {
 /// Drops the part of the log file that does not fit the snapshot.
 fn boot_log<C: Payload>(
     snapshot: &SnapshotMeta,
+    unloaded: Vec<LogPosition>,
     mut entries: Vec<Entry<C>>,
 ) -> (Log<C>, Option<Repair>) {
     let covered = snapshot.last;
@@ -741,8 +750,9 @@ fn boot_log<C: Payload>(
         // The file holds another history: entries of a deposed leader that were never committed.
         Some(term) if term != covered.term => starts_over(Some(covered.index)),
         Some(_) => {
-            let base = entries.remove(0).position();
-            (Log::new(base, entries), None)
+            let before = unloaded.last().copied();
+            let base = before.unwrap_or_else(|| entries.remove(0).position());
+            (Log::new(base, entries).after(Unloaded::new(unloaded)), None)
         }
     }
 }

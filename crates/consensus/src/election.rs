@@ -410,7 +410,9 @@ impl<C: Payload> Consensus<C> {
         term > own || (term == own && voted_for.is_none_or(|voted| voted == from))
     }
 
-    pub(crate) fn hears_leader(&self, now: Time) -> bool {
+    /// Whether this replica leads, or believes its leader alive.
+    #[must_use]
+    pub fn hears_leader(&self, now: Time) -> bool {
         match self.leader {
             Some(leader) if leader == self.config.id => true,
             Some(_) => {

@@ -233,6 +233,7 @@ impl<C: Payload + Hash> Consensus<C> {
                 transfer_failed_at,
                 next,
                 sending,
+                catch_up_at: _, // Only the caller reads it.
                 round_acked,
                 heard_at,
                 waiting_since,
@@ -363,6 +364,7 @@ mod tests {
                 configuration,
             },
             entries: Vec::new(),
+            unloaded: Vec::new(),
         };
         Consensus::new(config, boot, NOW)
     }

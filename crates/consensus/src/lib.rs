@@ -24,6 +24,7 @@ mod round;
 mod slow_syncs;
 mod snapshot;
 mod transfer;
+mod unloaded;
 mod witness;
 
 mod check;
@@ -49,4 +50,5 @@ pub use progress::{PeerProgress, PeerState};
 pub use quorate_types::Payload;
 pub use quorum::ShapeError;
 pub use transfer::Backlog;
+pub use unloaded::UnloadedSuffix;
 pub use witness::Laggard;

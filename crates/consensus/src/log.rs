@@ -5,18 +5,21 @@ use std::hash::{Hash, Hasher};
 
 use quorate_types::{LogIndex, Term};
 
+use crate::unloaded::Unloaded;
 use crate::{Entry, LogPosition, Payload, WriteSeq};
 
 /// The entries after `base`. A snapshot covers the earlier ones.
 ///
 /// # Invariants
 /// - `entries[k].index == base.index + 1 + k`, and terms never fall along the log.
+/// - `unloaded` is empty, or ends at `base`.
 /// - `last_durable <= last().index`: up to there, disk and memory are equal.
 /// - `pending` is ordered by write. Each item says how far *this* log is durable after that write.
 ///   A truncation lowers them all, so that a late report for an overwritten entry does not count
 ///   for the new entry at the same index.
 #[derive(Clone, Debug)]
 pub(crate) struct Log<C> {
+    unloaded: Unloaded,
     base: LogPosition,
     entries: Vec<Entry<C>>,
     last_durable: LogIndex,
@@ -42,11 +45,26 @@ impl<C: Payload> Log<C> {
             at = entry.position();
         }
         Self {
+            unloaded: Unloaded::default(),
             base,
             entries,
             last_durable: at.index,
             pending: VecDeque::new(),
         }
+    }
+
+    /// The same log, which goes further back on disk.
+    pub(crate) fn after(self, unloaded: Unloaded) -> Self {
+        Self { unloaded, ..self }
+    }
+
+    pub(crate) fn unloaded(&self) -> &Unloaded {
+        &self.unloaded
+    }
+
+    /// The position before the first entry on disk.
+    pub(crate) fn start(&self) -> LogPosition {
+        self.unloaded.start().unwrap_or(self.base)
     }
 
     /// The position before the first entry in memory.
@@ -155,8 +173,25 @@ impl<C: Payload> Log<C> {
         self.lower_durable(LogIndex(from.0 - 1));
     }
 
-    /// Takes out the entries up to `through`, which becomes the base.
+    /// Drops the entries up to `through`, where the log then starts. Returns those in memory.
     pub(crate) fn compact_through(&mut self, through: LogIndex) -> Vec<Entry<C>> {
+        if self.unloaded.purge(through).is_some() {
+            return Vec::new();
+        }
+        self.unloaded = Unloaded::default();
+        self.take_through(through)
+    }
+
+    /// Takes the durable entries up to `through` out of memory. They stay part of the log.
+    pub(crate) fn unload_through(&mut self, through: LogIndex) -> Vec<Entry<C>> {
+        assert!(through <= self.last_durable, "{through} is not durable");
+        let previous = self.base;
+        let entries = self.take_through(through);
+        self.unloaded.extend(previous, &entries);
+        entries
+    }
+
+    fn take_through(&mut self, through: LogIndex) -> Vec<Entry<C>> {
         let offset = self
             .offset(through)
             .expect("compaction moves the base forward");
@@ -167,6 +202,7 @@ impl<C: Payload> Log<C> {
 
     /// Drops all entries. The log then starts after `base`, which a snapshot covers.
     pub(crate) fn restart_after(&mut self, base: LogPosition, agreed: LogIndex) {
+        self.unloaded = Unloaded::default();
         self.entries.clear();
         self.base = base;
         self.lower_durable(agreed);
@@ -206,12 +242,13 @@ impl<C: Payload> Log<C> {
         C: Hash,
     {
         let Self {
+            unloaded,
             base,
             entries,
             last_durable,
             pending,
         } = self;
-        (base, entries, last_durable, pending.len()).hash(to);
+        (unloaded, base, entries, last_durable, pending.len()).hash(to);
         for (seq, through) in pending {
             (age(*seq), through).hash(to);
         }
@@ -219,6 +256,12 @@ impl<C: Payload> Log<C> {
 
     pub(crate) fn check_invariants(&self) {
         let last = self.last();
+        assert!(
+            self.unloaded.last().is_none_or(|last| last == self.base),
+            "{:?} does not end at {:?}",
+            self.unloaded,
+            self.base
+        );
         assert_eq!(
             last.index.0,
             self.base.index.0 + self.entries.len() as u64,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_types::{ConfigEpoch, LogIndex, OrNone, ReplicaId, Term};
 
-use crate::{Entry, HardState, LogPosition, Message, RoundId, SnapshotMeta};
+use crate::{Entry, HardState, LogPosition, Message, RoundId, SnapshotMeta, UnloadedSuffix};
 
 /// Identifies a durable write. Writes are carried out in order, and
 /// [`Consensus::on_persisted`](crate::Consensus::on_persisted) may report several at once.
@@ -158,6 +158,14 @@ pub enum Output<C> {
         meta: SnapshotMeta,
         /// Where to read from.
         offset: u64,
+    },
+    /// Read entries from the log's files, and send them with [`UnloadedSuffix::with`]. Send nothing
+    /// if they cannot be read.
+    SendUnloaded {
+        /// The receiver.
+        to: ReplicaId,
+        /// What to read and send.
+        suffix: UnloadedSuffix,
     },
     /// Write this piece of an incoming snapshot (offset 0 starts a new file), then call
     /// [`Consensus::on_snapshot_chunk_written`](crate::Consensus::on_snapshot_chunk_written). After

@@ -57,6 +57,8 @@ pub(crate) struct Progress {
     pub(crate) transfer_failed_at: Option<Time>,
     pub(crate) next: LogIndex,
     pub(crate) sending: Sending,
+    /// Its last progress, from the start of a snapshot's transfer until it was sent the whole log.
+    pub(crate) catch_up_at: Option<Time>,
     /// The newest round it has answered in this term.
     pub(crate) round_acked: RoundId,
     pub(crate) heard_at: Time,
@@ -143,6 +145,7 @@ impl Progress {
             transfer_failed_at: None,
             next,
             sending: Sending::Probe { awaiting: false },
+            catch_up_at: None,
             round_acked: RoundId::default(),
             heard_at: now,
             waiting_since: now,
@@ -162,6 +165,7 @@ impl Progress {
         let rose = through > self.matched;
         if rose {
             (self.matched, self.matched_at) = (through, now);
+            self.catch_up_at = self.catch_up_at.and(Some(now));
             self.waiting_since = now;
         }
         self.next = self.next.max(self.matched.next());

@@ -64,8 +64,12 @@ impl<C: Payload> Consensus<C> {
         match &progress.sending {
             Sending::Probe { awaiting: true } | Sending::Snapshot { .. } => return None,
             Sending::Probe { awaiting: false } => {}
+            Sending::Replicate(_) if progress.next > last => {
+                progress.catch_up_at = None;
+                return None;
+            }
             Sending::Replicate(_) => {
-                if progress.next > last || !progress.has_room(now, appends_max, bytes_max) {
+                if !progress.has_room(now, appends_max, bytes_max) {
                     return None;
                 }
             }

@@ -7,11 +7,14 @@ const BYTES_MAX: usize = 1 << 30;
 
 impl<C: Payload> Consensus<C> {
     /// Orders the log to be rewritten. Until that is durable, the old files stay as they are, so
-    /// nothing acknowledged depends on it. Returns false if the log is too long for one write; a
-    /// snapshot shortens it.
+    /// nothing acknowledged depends on it. Returns false if the log is too long for one write,
+    /// which a snapshot remedies, or while a witness has part of it on disk alone.
     pub fn rewrite_log(&mut self, out: &mut Vec<Output<C>>) -> bool {
         if self.stopped {
             return true;
+        }
+        if self.log.unloaded().start().is_some() {
+            return false;
         }
         let (base, last) = (self.log.base(), self.log.last());
         let entries = self.log.slice(base.index.next(), last.index);

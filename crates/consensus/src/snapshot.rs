@@ -117,7 +117,8 @@ impl<C: Payload> Consensus<C> {
 
     /// Compacts the log up to the newest snapshot, as far as it is [droppable](Self::droppable).
     /// Keeps the last `retain` entries, up to 8 MiB, so that slightly slow followers need no
-    /// snapshot. Returns the entries that left the log.
+    /// snapshot. What a witness may not drop stays on its disk alone. Returns the entries that left
+    /// memory.
     pub fn compact(&mut self, retain: u64, out: &mut Vec<Output<C>>) -> Vec<Entry<C>> {
         let (saved, mut compacted) = (self.snapshot.last.index, Vec::new());
         if self.stopped {
@@ -128,14 +129,18 @@ impl<C: Payload> Consensus<C> {
             droppable if droppable < saved => LogIndex(droppable.0.saturating_sub(1)),
             _ => saved,
         };
-        let through = LogIndex(saved.0.saturating_sub(retain))
-            .max(self.log.beyond(saved, RETAINED_BYTES_MAX))
-            .min(needless);
-        if through > self.log.base().index {
+        let unretained = LogIndex(saved.0.saturating_sub(retain))
+            .max(self.log.beyond(saved, RETAINED_BYTES_MAX));
+        let through = unretained.min(needless);
+        if through > self.log.start().index {
             compacted = self.log.compact_through(through);
-            let base = self.log.base();
-            self.history.note_compacted(base.index);
-            self.persist(None, Some(base), Vec::new(), out);
+            let start = self.log.start();
+            self.history.note_compacted(start.index);
+            self.persist(None, Some(start), Vec::new(), out);
+        }
+        let unloaded = unretained.min(self.log.last_durable());
+        if self.is_witness() && unloaded > self.log.base().index {
+            compacted.append(&mut self.log.unload_through(unloaded));
         }
         self.flush(out);
         compacted
@@ -336,11 +341,24 @@ impl<C: Payload> Consensus<C> {
         }
     }
 
+    /// At a leader: the last progress of a follower that is sent a snapshot, or the entries after
+    /// it. A newer snapshot would make that follower start again.
+    #[must_use]
+    pub fn catch_up_at(&self) -> Option<Time> {
+        let peers = self.leading.as_ref()?.progress.values();
+        peers.filter_map(|progress| progress.catch_up_at).max()
+    }
+
     /// Begins to send the newest snapshot to `peer`.
     pub(crate) fn begin_snapshot(&mut self, now: Time, peer: ReplicaId, out: &mut Vec<Output<C>>) {
         if self.starts_as_witness(peer) {
             self.start_witness(now, peer, out);
             return;
+        }
+        let leading = self.leading.as_mut();
+        if let Some(progress) = leading.and_then(|leading| leading.progress.get_mut(&peer)) {
+            // Not `now`: the peer may be long dead.
+            progress.catch_up_at = Some(progress.heard_at);
         }
         let meta = self.snapshot.clone();
         assert!(
@@ -390,8 +408,8 @@ impl<C: Payload> Consensus<C> {
         }
         let Some(progress) = self
             .leading
-            .as_ref()
-            .and_then(|leading| leading.progress.get(&from))
+            .as_mut()
+            .and_then(|leading| leading.progress.get_mut(&from))
         else {
             return;
         };
@@ -403,6 +421,7 @@ impl<C: Payload> Consensus<C> {
         let asks_for_news = next > *offset || (next == 0 && *offset > 0);
         if meta.last == last && asks_for_news {
             let meta = meta.clone();
+            progress.catch_up_at = Some(now);
             self.send_chunk(now, from, meta, next, out);
         }
     }

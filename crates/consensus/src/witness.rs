@@ -47,12 +47,8 @@ impl<C: Payload> Consensus<C> {
     /// them.
     #[must_use]
     pub fn witness_position(&self) -> LogIndex {
-        // A restart drops the log's first entry if a snapshot covers it, and a whole log that ends
-        // before the snapshot.
-        match self.droppable().max(self.snapshot.last.index) > self.log.base().index {
-            true => self.commit.min(self.log.last_durable()),
-            false => self.droppable(),
-        }
+        // A restart drops a whole log that ends before the snapshot.
+        self.commit.min(self.log.last_durable())
     }
 
     /// Whether a configuration that may still be in force has witnesses.
@@ -73,7 +69,7 @@ impl<C: Payload> Consensus<C> {
         if !self.is_witness() {
             return 0;
         }
-        let held = self.droppable().max(self.log.base().index);
+        let held = self.droppable().max(self.log.start().index);
         self.commit.0 - held.0
     }
 

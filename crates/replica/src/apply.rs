@@ -319,13 +319,9 @@ impl Replica {
         if !(is_due || is_wanted) || self.applied.saving.is_some() || through == LogIndex::ZERO {
             return;
         }
-        for peer in self.consensus.progress() {
-            if matches!(peer.state, quorate_consensus::PeerState::Snapshot { .. }) {
-                self.applied.pace.note_transfer(peer.heard_at);
-            }
-        }
-        let has_too_many = since / snapshot_pace::DEFERRAL_FACTOR >= self.config.snapshot_entries;
-        if !is_wanted && self.applied.pace.defers(state_bytes, has_too_many, now) {
+        let bytes_max = self.config.catch_up_bytes_max;
+        let defers = |at| self.applied.pace.defers(at, state_bytes, bytes_max, now);
+        if !is_wanted && self.consensus.catch_up_at().is_some_and(defers) {
             return;
         }
         self.applied.wants_snapshot = false;

@@ -22,6 +22,9 @@ pub struct Config {
     pub snapshot_entries: u64,
     /// How many entries before a snapshot to keep for slow followers.
     pub snapshot_retain: u64,
+    /// The most memory that a leader's log may take while snapshots wait for a follower to catch
+    /// up.
+    pub catch_up_bytes_max: u64,
     /// Most calls waiting at once; more are refused as overload. The limit for keep-alives is twice
     /// as high, and that for reads half as high.
     pub calls_max: usize,

@@ -105,7 +105,8 @@ impl Replica {
                     };
                     follows(to, message.feature_level()) && follows(target, FEATURE_LEVEL_FIRST)
                 }
-                Output::SendSnapshotChunk { to, through, .. } => [Some(to), through.as_ref()]
+                Output::SendSnapshotChunk { to, through, .. }
+                | Output::SendUnloaded { to, through, .. } => [Some(to), through.as_ref()]
                     .into_iter()
                     .flatten()
                     .all(|peer| follows(peer, FEATURE_LEVEL_FIRST)),

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_consensus::{Configuration, Entry, FatalError, Role, SnapshotMeta, Write, WriteSeq};
+use quorate_consensus::{
+    Configuration, Entry, FatalError, Role, SnapshotMeta, UnloadedSuffix, Write, WriteSeq,
+};
 use quorate_coord::{Envelope, Event, Outcome, State};
 use quorate_types::{ClusterTime, LogIndex, ReplicaId, Revision, Term, TraceId, WallTime};
 
@@ -80,6 +82,16 @@ pub enum Output {
         offset: u64,
         /// If the receiver cannot be reached directly: the peer that [relays](PeerMessage::relayed)
         /// the message.
+        through: Option<ReplicaId>,
+    },
+    /// Read entries from the log's files, off the step thread, and send them with
+    /// [`UnloadedSuffix::with`]. Send nothing if they cannot be read.
+    SendUnloaded {
+        /// The receiver.
+        to: ReplicaId,
+        /// What to read and send.
+        suffix: UnloadedSuffix,
+        /// If the receiver cannot be reached directly: the peer that relays the message.
         through: Option<ReplicaId>,
     },
     /// Write a piece of an incoming snapshot (offset 0 starts again), then pass

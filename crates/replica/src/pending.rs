@@ -42,6 +42,8 @@ pub(crate) struct Forwarded {
     pub(crate) leader: ReplicaId,
     pub(crate) request: Request,
     pub(crate) deadline: Time,
+    /// That leader hands over, so it lives and will answer.
+    pub(crate) outlasts_leader: bool,
 }
 
 /// A call that waits for a confirmation round.
@@ -170,6 +172,14 @@ impl Pending {
                     .or_default()
                     .push((call, response));
             }
+        }
+    }
+
+    /// The leader hands over. It knows which of the commands it has not appended, so they wait for
+    /// its answer and do not end as unknown.
+    pub(crate) fn note_handover(&mut self) {
+        for forwarded in self.forwarded.values_mut() {
+            forwarded.outlasts_leader = matches!(forwarded.request, Request::Propose(_));
         }
     }
 

@@ -147,7 +147,7 @@ impl Replica {
             Output::Send { to, message } | Output::SendAfterPersist { to, message, .. } => {
                 (*to, message.probes())
             }
-            Output::SendSnapshotChunk { to, .. } => (*to, false),
+            Output::SendSnapshotChunk { to, .. } | Output::SendUnloaded { to, .. } => (*to, false),
             _ => return out.push(output),
         };
         let Some(next) = self.relay.ways.get(&target).copied() else {
@@ -167,7 +167,9 @@ impl Replica {
                 *message = message.clone().relayed(self.id(), target);
                 *to = next;
             }
-            Output::SendSnapshotChunk { through, .. } => *through = Some(next),
+            Output::SendSnapshotChunk { through, .. } | Output::SendUnloaded { through, .. } => {
+                *through = Some(next);
+            }
             _ => unreachable!("nothing else has a receiver"),
         }
         out.push(output);

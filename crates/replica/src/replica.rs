@@ -308,6 +308,11 @@ impl Replica {
                     through: None,
                 });
             }
+            Order::SendUnloaded { to, suffix } => out.push(Output::SendUnloaded {
+                to,
+                suffix,
+                through: None,
+            }),
             Order::WriteSnapshotChunk { meta, total: 0, .. } => self.start_at(meta, out),
             Order::WriteSnapshotChunk {
                 from,
@@ -336,6 +341,16 @@ impl Replica {
         orders: &mut Vec<Order<Envelope>>,
         out: &mut Vec<Output>,
     ) {
+        // Only the target of a handover stands while the leader is alive.
+        if let PeerMessage::Consensus(
+            Message::TimeoutNow { term } | Message::VoteRequest { term, .. },
+        )
+        | PeerMessage::AskForVote { term, .. } = &message
+            && *term >= self.term()
+            && self.consensus.hears_leader(now)
+        {
+            self.pending.note_handover();
+        }
         match message {
             PeerMessage::Consensus(message) => {
                 self.consensus.on_message(now, from, message, orders);
@@ -478,6 +493,7 @@ impl Replica {
                     leader,
                     request,
                     deadline,
+                    outlasts_leader: false,
                 },
             );
         }
@@ -571,15 +587,16 @@ impl Replica {
 
     /// Handles calls that were sent to a former leader. It may have appended a command, so the
     /// outcome is unknown, and a server never proposes such a command again (protocol, section 7).
-    /// Membership changes are answered once they show. The other calls are safe to repeat, and go
-    /// to the next leader, except a transfer to any server.
+    /// Membership changes are answered once they show, and commands by a leader that has handed
+    /// over. The other calls are safe to repeat, and go to the next leader, except a transfer to
+    /// any server.
     fn take_back_forwarded(&mut self, out: &mut Vec<Output>) {
         assert!(
             self.pending.forwards.is_empty(),
             "calls were gathered for a leader before the change of leader was seen"
         );
         for (call, forwarded) in std::mem::take(&mut self.pending.forwarded) {
-            if may_show(&forwarded.request) {
+            if forwarded.outlasts_leader || may_show(&forwarded.request) {
                 self.pending.forwarded.insert(call, forwarded);
                 continue;
             }

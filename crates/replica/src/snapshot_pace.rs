@@ -12,9 +12,11 @@ const LOG_BYTES: u64 = 32 << 20;
 const LINGERING_BYTES: u64 = 4 << 20;
 const LINGER: Duration = Duration::from_secs(10);
 /// A new snapshot restarts a transfer, and compacts the entries that must follow it. So it waits
-/// for this long after one, unless the log reaches this multiple of its usual bounds.
-const CATCH_UP: Duration = Duration::from_secs(3);
-pub(crate) const DEFERRAL_FACTOR: u64 = 3;
+/// for a follower that has made progress within this time, which also covers loading a large state.
+const CATCH_UP_PATIENCE: Duration = Duration::from_secs(60);
+/// It waits until the log takes twice as much as the state, and at least this. A follower that is
+/// further behind by then receives more slowly than clients write, and can never catch up.
+const CATCH_UP_BYTES_MIN: u64 = 128 << 20;
 /// A session's part of the state.
 const SESSION_BYTES: u64 = 128;
 
@@ -29,8 +31,6 @@ pub(crate) struct SnapshotPace {
     bytes: u64,
     /// When it reached [`LINGERING_BYTES`].
     lingers_since: Option<Time>,
-    /// When a follower was last seen to receive a snapshot.
-    transfer_seen: Option<Time>,
 }
 
 impl SnapshotPace {
@@ -42,19 +42,17 @@ impl SnapshotPace {
         }
     }
 
-    pub(crate) fn note_transfer(&mut self, heard_at: Time) {
-        self.transfer_seen = self.transfer_seen.max(Some(heard_at));
-    }
-
-    /// Whether a snapshot that is due should wait for a follower.
-    pub(crate) fn defers(&self, state_bytes: u64, has_too_many_entries: bool, now: Time) -> bool {
-        let scaled = Self {
-            bytes: self.bytes / DEFERRAL_FACTOR,
-            ..Self::default()
-        };
-        self.transfer_seen
-            .is_some_and(|at| now.since(at) < CATCH_UP)
-            && !scaled.is_due(state_bytes, has_too_many_entries, now)
+    /// Whether a snapshot that is due should wait for a follower that last made progress at
+    /// `catch_up_at`.
+    pub(crate) fn defers(
+        &self,
+        catch_up_at: Time,
+        state_bytes: u64,
+        bytes_max: u64,
+        now: Time,
+    ) -> bool {
+        let worthwhile = CATCH_UP_BYTES_MIN.max(2 * state_bytes);
+        now.since(catch_up_at) < CATCH_UP_PATIENCE && self.bytes < worthwhile.min(bytes_max)
     }
 
     /// `has_many_entries`: whether the configured number of entries is reached.
@@ -87,14 +85,23 @@ mod tests {
     }
 
     #[test]
-    fn a_transfer_defers_a_snapshot_only_for_a_while_and_a_bounded_log() {
-        let mut pace = SnapshotPace::default();
-        pace.applied(95 << 20, Time::ZERO);
-        pace.note_transfer(Time::ZERO);
-        assert!(pace.defers(0, false, Time::ZERO));
-        assert!(!pace.defers(0, false, Time::ZERO + CATCH_UP));
-        pace.applied(1 << 20, Time::ZERO);
-        assert!(!pace.defers(0, false, Time::ZERO));
+    fn a_snapshot_waits_for_a_follower_that_makes_progress_while_the_log_is_bounded() {
+        let defers = |log_mib: u64, state_mib: u64, max_mib: u64, idle| {
+            let mut pace = SnapshotPace::default();
+            pace.applied(log_mib << 20, Time::ZERO);
+            pace.defers(
+                Time::ZERO,
+                state_mib << 20,
+                max_mib << 20,
+                Time::ZERO + idle,
+            )
+        };
+        assert!(defers(127, 0, 4_000, CATCH_UP_PATIENCE / 2));
+        assert!(!defers(1, 0, 4_000, CATCH_UP_PATIENCE));
+        assert!(!defers(128, 0, 4_000, Duration::ZERO));
+        assert!(defers(999, 500, 4_000, Duration::ZERO));
+        assert!(!defers(1_000, 500, 4_000, Duration::ZERO));
+        assert!(!defers(256, 500, 256, Duration::ZERO));
     }
 
     #[test]

@@ -21,7 +21,6 @@ mod slow_streams;
 mod trailing;
 pub(crate) mod turn;
 mod unread;
-mod witness_log;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -46,7 +45,6 @@ use self::heaviest::Heaviest;
 pub(crate) use self::intake::{Intake, SharedIntake, WeakIntake};
 use self::memory::Memory;
 use self::slow_streams::SlowStreams;
-use self::witness_log::WitnessLog;
 use crate::clock;
 use crate::metrics::Metrics;
 use crate::throttle::Throttle;
@@ -238,7 +236,6 @@ pub(crate) struct Admission {
     /// Long waits for the client port's pacer, which come before a call has a class.
     port_strain: Mutex<Strain>,
     heaviest: Mutex<Heaviest>,
-    witness_log: WitnessLog,
     buckets: Mutex<BTreeMap<String, RateBucket>>,
     metrics: Arc<Metrics>,
 }
@@ -264,7 +261,6 @@ impl Admission {
             stream_warnings: Throttle::default(),
             port_strain: Mutex::default(),
             heaviest: Mutex::default(),
-            witness_log: WitnessLog::default(),
             buckets: Mutex::default(),
             metrics,
         }

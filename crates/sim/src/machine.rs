@@ -178,7 +178,7 @@ pub(crate) fn member_key(id: ReplicaId) -> MemberKey {
     MemberKey::from_seed(&[u8::try_from(id.0).expect("few servers"); 32])
 }
 
-fn server_of(id: ReplicaId) -> usize {
+pub(crate) fn server_of(id: ReplicaId) -> usize {
     usize::try_from(id.0 - 1).expect("few servers")
 }
 
@@ -449,6 +449,11 @@ impl World {
                     }
                 }
             }
+            Output::SendUnloaded {
+                to,
+                suffix,
+                through,
+            } => self.send_unloaded(server, (to, through), suffix),
             Output::WriteSnapshotChunk {
                 meta,
                 offset,
@@ -713,6 +718,14 @@ impl World {
                     "the snapshot's metadata differs from what was announced"
                 );
                 self.stats.fault("snapshot installed");
+                let leader = self.leader().and_then(|leader| self.running(leader));
+                if leader
+                    .is_some_and(|it| it.replica.consensus().log_start().index <= meta.last.index)
+                    && !self.is_calm()
+                {
+                    self.stats
+                        .fault("snapshot installed before the next replaced it");
+                }
                 let running = self.running(server).expect("it is up");
                 if running.replica.role() == Role::PreCandidate {
                     // Without a leader, it takes over a log because others refused its own.

@@ -24,6 +24,7 @@ pub(crate) const CALLS_MAX: usize = 1_000;
 pub(crate) const APPENDS_IN_FLIGHT_MAX: usize = 16;
 /// The most uncommitted bytes that a leader allows.
 pub(crate) const UNCOMMITTED_BYTES_MAX: usize = 1 << 20;
+pub(crate) const CATCH_UP_BYTES_MAX: u64 = 1 << 20;
 
 /// How many steps pass between looks at a server's queues.
 const LOOK_EVERY: u64 = 61;
@@ -246,16 +247,28 @@ impl World {
         let snapshot = consensus.snapshot().last.index;
         let applied = replica.applied();
         if !running.saving && !replica.is_witness() {
-            let deferral = if running.has_sent_snapshot { 3 } else { 1 };
-            count(
-                "entries applied since a snapshot, none being saved",
-                applied.0 - snapshot.0,
-                setup
-                    .snapshot_entries_of(server)
-                    .max(1)
-                    .saturating_mul(deferral)
-                    - 1,
-            );
+            let since = consensus.entries(snapshot.next(), applied);
+            let entries_max = setup.snapshot_entries_of(server).max(1) - 1;
+            if running.has_sent_snapshot
+                && replica.role() == Role::Leader
+                && since.len() as u64 > entries_max
+            {
+                let sizes = since.iter().map(|entry| match &entry.body {
+                    Body::Command(envelope) => envelope.size_bytes() as u64,
+                    Body::OwnTerm | Body::Configuration(_) => 0,
+                });
+                count(
+                    "bytes of log kept for a follower that catches up",
+                    sizes.sum(),
+                    CATCH_UP_BYTES_MAX,
+                );
+            } else {
+                count(
+                    "entries applied since a snapshot, none being saved",
+                    since.len() as u64,
+                    entries_max,
+                );
+            }
         }
         let uncommitted = consensus.entries(replica.commit().next(), replica.last_index());
         if replica.role() == Role::Leader {

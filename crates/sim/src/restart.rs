@@ -18,7 +18,7 @@ use crate::checkers::logs_agree::Log;
 use crate::checkers::snapshots_equal_log::FullLog;
 use crate::clock::Moment;
 use crate::machine::{Running, member_key, replica_id, stored};
-use crate::observe::{APPENDS_IN_FLIGHT_MAX, CALLS_MAX, UNCOMMITTED_BYTES_MAX};
+use crate::observe::{APPENDS_IN_FLIGHT_MAX, CALLS_MAX, CATCH_UP_BYTES_MAX, UNCOMMITTED_BYTES_MAX};
 use crate::plant::Plant;
 use crate::trace::hash_bytes;
 use crate::world::{Event, World};
@@ -251,6 +251,7 @@ impl World {
             incarnation: self.random.u64(..),
             snapshot_entries: self.setup.snapshot_entries_of(server),
             snapshot_retain: self.setup.snapshot_retain,
+            catch_up_bytes_max: CATCH_UP_BYTES_MAX,
             calls_max: CALLS_MAX,
             call_timeout: Duration::from_secs(2),
             disk_stall: self.setup.disk_stall(),
@@ -266,11 +267,23 @@ impl World {
         };
         let key_watches = crate::key_watch::watches(state.kv().revision(), &mut self.random);
         self.checkers.timing.on_boot(server);
+        let mut unloaded = vec![LogPosition {
+            index: recovered.purged.0,
+            term: recovered.purged.1,
+        }];
+        if meta.configuration.is_witness(replica_id(server)) {
+            // As in the server, whose log does not even load them.
+            let count = entries.partition_point(|entry| entry.index < meta.last.index);
+            let terms = entries[..count].chunk_by(|a, b| a.term == b.term);
+            unloaded.extend(terms.filter_map(|run| Some(run.last()?.position())));
+            entries.drain(..count);
+        }
         let boot = Boot {
             consensus: ConsensusBoot {
                 hard_state,
                 snapshot: meta,
                 entries,
+                unloaded,
             },
             state,
         };

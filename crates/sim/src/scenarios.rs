@@ -40,7 +40,7 @@ pub struct Scenario {
 }
 
 /// All scenarios.
-pub const ALL: [Scenario; 36] = [
+pub const ALL: [Scenario; 37] = [
     backbone::UNACKNOWLEDGED_SUFFIX,
     backbone::FIRST_ROUNDS,
     backbone::QUIET_NETWORK,
@@ -64,6 +64,7 @@ pub const ALL: [Scenario; 36] = [
     storage::RESTORED_DISK_ADOPTS_TERM,
     storage::RESTORED_DISK_WAS_IN_THE_QUORUM,
     storage::SNAPSHOT_CUT_MIDWAY,
+    storage::SNAPSHOTS_OUTRUN_TRANSFER,
     storage::POWER_LOST_AROUND_WRITES,
     storage::LEADERS_DISK_STALLS,
     storage::DRAIN_BESIDE_HUNG_DISK,

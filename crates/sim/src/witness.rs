@@ -1,10 +1,12 @@
 //! Witnesses: which servers clients can read from, and what witnesses must keep in their logs.
 
-use quorate_consensus::LogPosition;
+use quorate_codec::decode_entry;
+use quorate_consensus::{LogPosition, UnloadedSuffix};
+use quorate_replica::PeerMessage;
 use quorate_storage::{FileLog, LogOptions};
-use quorate_types::LogIndex;
+use quorate_types::{LogIndex, ReplicaId};
 
-use crate::machine::replica_id;
+use crate::machine::{replica_id, server_of};
 use crate::world::World;
 
 impl World {
@@ -26,18 +28,39 @@ impl World {
         running.is_some_and(|running| running.replica.is_witness())
     }
 
+    /// A witness reads entries from its disk, and sends them.
+    pub(crate) fn send_unloaded(
+        &mut self,
+        witness: usize,
+        (to, through): (ReplicaId, Option<ReplicaId>),
+        suffix: UnloadedSuffix,
+    ) {
+        let log = self.running(witness).expect("it is running").log.reader();
+        let read = log.read(suffix.indexes(), suffix.bytes_max);
+        let Some(records) = read.ok().filter(|records| !records.is_empty()) else {
+            return;
+        };
+        let entries = (records.iter())
+            .map(|record| decode_entry(&record.bytes).expect("a verified record decodes"));
+        let message = PeerMessage::Consensus(suffix.with(entries.collect()));
+        self.stats.fault("witness sent entries from its disk");
+        match through {
+            None => self.send(witness, server_of(to), message),
+            Some(next) => {
+                let message = message.relayed(replica_id(witness), to);
+                self.send(witness, server_of(next), message);
+            }
+        }
+    }
+
     /// A witness dropped part of its log. Every voter with a state must have that part on disk.
     pub(crate) fn observe_dropped(&mut self, witness: usize, saved: LogIndex) {
         let running = self.servers[witness].running.as_ref();
         let consensus = running.expect("it has just saved").replica.consensus();
-        let index = LogIndex(consensus.first_index().0 - 1);
-        if index > saved {
+        let dropped = consensus.log_start();
+        if dropped.index > saved {
             return; // A leader has since moved its start, so it never had the entries in between.
         }
-        let Some(term) = consensus.term_at(index) else {
-            return;
-        };
-        let dropped = LogPosition { term, index };
         let members = self.checkers.memberships.current().clone();
         if !members.is_member(replica_id(witness)) {
             return; // It was removed, and nobody asks it any more.

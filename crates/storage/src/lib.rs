@@ -31,7 +31,7 @@ pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_bac
 pub use data_dir::{DataDir, Identity, past_owner};
 pub use disk::{Disk, DiskFile, OsDisk, OsFile, inherit_owner, read_kept};
 pub use error::{STATE_DIFFERS, StorageError};
-pub use log::{FileLog, LogOptions};
+pub use log::{FileLog, LogOptions, LogReader};
 pub use log_store::{LogStore, Record, Recovered, Vote};
 pub use record_files::RecordFiles;
 pub use record_folder::{FileStamp, RECORD_FILE_BYTES, RecordFolder};

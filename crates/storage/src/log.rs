@@ -1,8 +1,7 @@
 //! The durable log: segment files of chained batches, written by group commit, read back at start.
 //!
 //! Owns: the order of writes and syncs. Deliberately absent: the meaning of entries, the search for
-//! rot in a running server (`scrub.rs`), and reads of entries (the core has the live suffix in
-//! memory).
+//! rot in a running server (`scrub.rs`), and reads of entries (`reader.rs`).
 //!
 //! # One batch per sync, stored twice
 //!
@@ -35,7 +34,9 @@
 //! (docs/internals/storage.md#looking-for-rot).
 
 mod frame;
+mod reader;
 pub(crate) mod segment;
+mod skipped;
 #[cfg(test)]
 mod tests;
 
@@ -44,6 +45,7 @@ use std::collections::VecDeque;
 use quorate_types::{LogIndex, Term};
 
 use self::frame::{Chain, FRAME_HEADER, FrameKind, Place};
+pub use self::reader::LogReader;
 use self::segment::{HEADER, Header, PAGE, Replay, Summary};
 use crate::StorageError;
 use crate::disk::{Disk, DiskFile, read_durable};
@@ -62,6 +64,9 @@ pub struct LogOptions {
     pub preallocate_bytes: u64,
     /// Whether to create a log in an empty directory. Never for a replica that had one.
     pub create_if_missing: bool,
+    /// Records up to this index are checked but not loaded when the log is opened: a witness's log
+    /// may be larger than its memory. See [`Recovered::skipped`].
+    pub skip_through: LogIndex,
 }
 
 impl Default for LogOptions {
@@ -72,6 +77,7 @@ impl Default for LogOptions {
             // Writes wait for the zeros, and all servers reach their end with the same entry.
             preallocate_bytes: 512 << 10,
             create_if_missing: true,
+            skip_through: LogIndex::ZERO,
         }
     }
 }
@@ -85,6 +91,7 @@ impl LogOptions {
             mirror_bytes: 4 << 10,
             preallocate_bytes: 0,
             create_if_missing: true,
+            skip_through: LogIndex::ZERO,
         }
     }
 }
@@ -106,6 +113,9 @@ pub struct FileLog<D: Disk> {
     given: Summary,
     /// The highest index of the buffered records.
     given_index_max: LogIndex,
+    /// The lowest index that the buffered operations change.
+    given_index_min: LogIndex,
+    reader: LogReader<D>,
     buffer: Vec<u8>,
     /// The buffer repeats the whole log.
     is_rewritten: bool,
@@ -138,7 +148,11 @@ struct Found {
 
 impl Found {
     /// Reads these segments, which must include the newest, and makes them durable.
-    fn read(disk: &impl Disk, numbers: &[u64]) -> Result<Self, StorageError> {
+    fn read(
+        disk: &impl Disk,
+        numbers: &[u64],
+        skip_through: LogIndex,
+    ) -> Result<Self, StorageError> {
         let mut replay = None;
         let mut closed = Vec::new();
         let mut torn_bytes = 0;
@@ -158,7 +172,7 @@ impl Found {
                 .open(&name)
                 .map_err(|e| StorageError::io("open", &name, e))?;
             let bytes = read_durable(&mut file, &name)?;
-            let scanned = segment::scan(segment, &bytes, &mut replay)?;
+            let scanned = segment::scan(segment, &bytes, &mut replay, skip_through)?;
             if Some(segment) == last {
                 let number = replay.as_ref().map_or(0, |replay| replay.number);
                 torn_bytes = scanned.check_tail(&bytes, number)?;
@@ -257,7 +271,7 @@ impl<D: Disk> FileLog<D> {
     ) -> Result<(Self, Recovered), StorageError> {
         let mut damage = None;
         for (at, oldest) in numbers.iter().enumerate() {
-            match Found::read(&disk, &numbers[at..]) {
+            match Found::read(&disk, &numbers[at..], options.skip_through) {
                 Ok(found) if found.replay.is_contiguous() => {
                     return Self::go_on(disk, options, &numbers[..at], found);
                 }
@@ -311,10 +325,12 @@ impl<D: Disk> FileLog<D> {
         });
         let closed = obsolete.chain(closed).collect();
         let mut log = Self::start(disk, options, closed, header)?;
+        *log.reader.bookmarks() = replay.bookmarks;
         log.remove_obsolete()?;
         let recovered = Recovered {
             vote: replay.summary.vote,
             purged: replay.summary.purged,
+            skipped: replay.skipped.term_ends(),
             records: replay.records.into(),
             torn_bytes,
         };
@@ -329,6 +345,7 @@ impl<D: Disk> FileLog<D> {
     ) -> Result<Self, StorageError> {
         let current = create_segment(&disk, options, header)?;
         Ok(Self {
+            reader: LogReader::new(disk.clone()),
             disk,
             options,
             closed,
@@ -338,6 +355,7 @@ impl<D: Disk> FileLog<D> {
             durable: header.summary,
             given: header.summary,
             given_index_max: LogIndex::ZERO,
+            given_index_min: header.summary.next,
             buffer: vec![0; FRAME_HEADER],
             is_rewritten: false,
             is_poisoned: false,
@@ -354,6 +372,12 @@ impl<D: Disk> FileLog<D> {
     #[must_use]
     pub fn next_index(&self) -> LogIndex {
         self.given.next
+    }
+
+    /// Reads durable records while this log is being written, on any thread.
+    #[must_use]
+    pub fn reader(&self) -> LogReader<D> {
+        self.reader.clone()
     }
 
     /// Whether nothing was ever written to this log.
@@ -406,6 +430,8 @@ impl<D: Disk> FileLog<D> {
         self.number = place.number;
         self.chain = chain;
         self.given_index_max = LogIndex::ZERO;
+        let changed = std::mem::replace(&mut self.given_index_min, self.given.next);
+        (self.reader.bookmarks()).note_batch(place, changed, self.durable.next);
         self.buffer.truncate(FRAME_HEADER);
         self.buffer.shrink_to(BUFFER_BYTES_KEPT);
         let has_purged = self.durable.purged != self.given.purged;
@@ -443,6 +469,7 @@ impl<D: Disk> FileLog<D> {
     /// Removes the oldest segments while none of their records is needed. The next segment's header
     /// repeats their votes, purges and truncations.
     fn remove_obsolete(&mut self) -> Result<(), StorageError> {
+        self.reader.bookmarks().note_purged(self.durable.purged.0);
         while self
             .closed
             .front()
@@ -555,6 +582,7 @@ impl<D: Disk> LogStore for FileLog<D> {
         if from < self.given.next {
             frame::put_truncate(&mut self.buffer, from);
             self.given.next = from;
+            self.given_index_min = self.given_index_min.min(from);
         }
         Ok(())
     }

@@ -1,8 +1,7 @@
 //! [`LogStore`], the trait through which a server makes its log and vote durable.
 //!
 //! Owns: the contract that every implementation passes (`contract.rs`). Deliberately absent:
-//! transactions, reads of single entries (the core has the live suffix in memory), and the meaning
-//! of entries.
+//! transactions, reads of entries ([`LogReader`](crate::LogReader)), and the meaning of entries.
 
 use std::sync::Arc;
 
@@ -37,7 +36,10 @@ pub struct Recovered {
     pub vote: Vote,
     /// The index and term of the last purged entry, or zero. The log starts after it.
     pub purged: (LogIndex, Term),
-    /// Every record after `purged`, in order.
+    /// The records after `purged` that were [not loaded](crate::LogOptions::skip_through): the last
+    /// index of each term among them.
+    pub skipped: Vec<(LogIndex, Term)>,
+    /// Every record after those, in order.
     pub records: Vec<Record>,
     /// Bytes cut off the end: the torn write of an unacknowledged batch.
     pub torn_bytes: u64,

@@ -579,6 +579,34 @@ fn two_servers_and_a_witness_outlive_the_leader() {
 }
 
 #[test]
+fn a_witness_keeps_the_log_for_an_absent_member_on_its_disk_alone() {
+    let flags = &["--snapshot-entries", "10", "--snapshot-retain", "2"];
+    let mut all = Growing::start_with(1, flags);
+    let name = all.join(&["--witness"]);
+    all.wait_caught_up(&name);
+    all.step(&["member", "replace", "s3", "--with", &name, "--yes"]);
+    all.cluster.take_server(2).wait();
+    all.cluster.kill_server(1);
+    let value = "v".repeat(50_000);
+    for number in 0..60 {
+        all.step(&["kv", "put", &format!("large/{number}"), &value]);
+    }
+    // Only the witness has these entries. It restarts without loading them.
+    all.cluster.kill_server(0);
+    all.joined[0].process.take().expect("it runs").kill();
+    all.cluster.start_server(1);
+    all.start_joined(0);
+    let keys = eventually("the member that was away leads", || {
+        let said = all.run(&["kv", "get", "large/", "--prefix", "--keys-only"]);
+        (said.code == 0).then_some(said.out)
+    });
+    assert_eq!(keys.matches("large/").count(), 60);
+    let log = std::fs::read_to_string(all.log_path(0)).unwrap();
+    let loaded = log.rsplit_once(" entries=").unwrap().1.split(' ').next();
+    assert!(loaded.unwrap().parse::<u64>().unwrap() < 30, "{log}");
+}
+
+#[test]
 fn a_log_fetched_from_two_witnesses_is_compacted_without_a_further_snapshot() {
     let flags = &["--snapshot-entries", "40", "--snapshot-retain", "5"];
     let mut all = Growing::start_with(2, flags);

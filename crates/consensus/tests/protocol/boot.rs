@@ -43,6 +43,7 @@ fn boot(term: u64, snapshot: LogPosition, entries: Vec<Entry<Word>>) -> Consensu
             hard_state,
             snapshot,
             entries,
+            unloaded: Vec::new(),
         },
         START,
     )

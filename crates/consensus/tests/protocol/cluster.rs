@@ -9,6 +9,8 @@ use quorate_consensus::{
 };
 use quorate_types::{ConfigEpoch, LogIndex, ReplicaId, Time};
 
+/// How many unloaded entries a witness reads from its disk at a time.
+const ENTRIES_READ_MAX: usize = 3;
 /// How long a leader may delay announcing a commit.
 const MOMENT: Duration = Duration::from_millis(5);
 
@@ -211,6 +213,7 @@ impl Cluster {
             hard_state: disk.hard_state,
             snapshot: disk.snapshot.clone(),
             entries: disk.entries.clone(),
+            unloaded: vec![disk.base],
         };
         replica.applied = disk.image.clone();
         replica.core = Some(Consensus::new(config, boot, now));
@@ -323,6 +326,16 @@ impl Cluster {
                 } else {
                     self.install(id, from, &meta);
                 }
+            }
+            Output::SendUnloaded { to, suffix } => {
+                let stored = replica.disk.entries.iter();
+                let wanted = stored.filter(|entry| suffix.indexes().contains(&entry.index));
+                let message = suffix.with(wanted.take(ENTRIES_READ_MAX).cloned().collect());
+                self.network.push(Envelope {
+                    from: id,
+                    to,
+                    message,
+                });
             }
             Output::Fatal(_) => replica.core = None,
             Output::Confirmed { .. } | Output::RoleChanged { .. } => {}

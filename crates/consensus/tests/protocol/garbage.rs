@@ -27,6 +27,7 @@ fn garbage_never_panics() {
             hard_state: HardState::default(),
             snapshot,
             entries: Vec::new(),
+            unloaded: Vec::new(),
         };
         let mut now = Time(1_000_000_000);
         let mut core: Consensus<Word> = Consensus::new(config, boot, now);

@@ -59,6 +59,10 @@ pub(crate) fn output<C: Payload>(output: &Output<C>) -> String {
                 position(meta.last)
             )
         }
+        Output::SendUnloaded { to, suffix } => {
+            let (first, last) = suffix.indexes().into_inner();
+            format!("to {to}: entries {first} to {last} from disk")
+        }
         Output::WriteSnapshotChunk {
             meta,
             offset,

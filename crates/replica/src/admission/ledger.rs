@@ -114,7 +114,6 @@ impl Ledger {
 
             Use::Write(write) => self.allows_write(write),
             Use::Deletions => is_below(Exhausted),
-            Use::WitnessEntries => self.peer < Full,
 
             Use::Answer(bytes @ BULK_ANSWER_BYTES..) => self.has_plenty(bytes),
             Use::Answer(bytes) => self.has_plenty(bytes) || !self.has_backlog(),

@@ -99,8 +99,6 @@ pub enum Use {
     Write(WriteCost),
     /// Deleting keys without a limit. Deletions take memory until they are compacted.
     Deletions,
-    /// Entries that add no data, at any rate. A witness may have to keep them all.
-    WitnessEntries,
 
     /// A read's answer, before it is built or encoded.
     Answer(usize),
@@ -211,7 +209,6 @@ impl Use {
             | Self::VitalConnection
             | Self::Renewal
             | Self::Deletions
-            | Self::WitnessEntries
             | Self::SlowStreams
             | Self::LaggingStreams
             | Self::Backup { .. }

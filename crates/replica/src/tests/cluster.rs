@@ -299,6 +299,7 @@ fn start(id: ReplicaId, configuration: &Configuration, now: Time) -> Replica {
         incarnation: id.0,
         snapshot_entries: 50,
         snapshot_retain: 10,
+        catch_up_bytes_max: 1 << 20,
         calls_max: 1000,
         call_timeout: ms(2_000),
         stall_min: ms(100),
@@ -316,6 +317,7 @@ fn start(id: ReplicaId, configuration: &Configuration, now: Time) -> Replica {
         hard_state: Default::default(),
         snapshot,
         entries: Vec::new(),
+        unloaded: Vec::new(),
     };
     Replica::new(
         config,

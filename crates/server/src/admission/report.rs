@@ -177,7 +177,6 @@ async fn sample_queues(api: &ApiState) {
         admission.note_round_trip(farthest.unwrap_or_default());
         api.contact.note_round_trip(farthest.unwrap_or_default());
         admission.footprints.update_metric();
-        (admission.witness_log).note_members(&api.membership.borrow().configuration);
         let overload = admission.overload();
         api.metrics.overloaded.set(u8::from(overload.is_some()));
         users.values_mut().for_each(|requests| *requests = 0);

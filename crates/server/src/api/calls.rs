@@ -155,7 +155,6 @@ impl Calls {
         if cost.class != Class::VitalWrites && !is_release {
             self.admission
                 .check_rate(origin, &version.state, user.as_str())?;
-            self.admission.check_witness_log(&proposal.command, cost)?;
         }
         // A waiting call must not keep an old version in memory.
         drop(version);

@@ -17,6 +17,9 @@ use crate::clock;
 use crate::config::ServerConfig;
 use crate::entry_label::EntryLabel;
 
+/// A witness's snapshot holds only the members, so a larger file is not decoded to find out.
+const WITNESS_SNAPSHOT_BYTES_MAX: u64 = 16 << 10;
+
 /// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum BootError {
@@ -164,8 +167,11 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
     let identity = data_dir.identity();
     let seed = clock::random_bytes().map_err(BootError::Random)?;
     let key = MemberKey::from_seed(&data_dir.key_seed(seed)?);
-    let (log, mut recovered) = data_dir.open_log(LogOptions::default())?;
     let snapshots = data_dir.open_snapshots()?;
+    let (log, mut recovered) = data_dir.open_log(LogOptions {
+        skip_through: unneeded_through(identity.member, &snapshots),
+        ..LogOptions::default()
+    })?;
     let disks = data_dir.disks()?;
     // Each record is freed as it is decoded, and the state then reuses that memory.
     let entries = (recovered.records.drain(..))
@@ -202,9 +208,27 @@ pub(crate) fn boot(config: &ServerConfig) -> Result<Booted, BootError> {
             hard_state,
             snapshot: meta,
             entries,
+            unloaded: (std::iter::once(recovered.purged).chain(recovered.skipped))
+                .map(|(index, term)| LogPosition { term, index })
+                .collect(),
         },
         state,
     })
+}
+
+/// The last entry that a witness need not load, or zero. Its log may be larger than its memory.
+fn unneeded_through(own: ReplicaId, snapshots: &SnapshotStore<OsDisk>) -> LogIndex {
+    // Loading the snapshot for good reports any error.
+    let of_witness = || {
+        let newest = snapshots.metas().ok()?.pop()?;
+        let (_, file_bytes) = snapshots.read_chunk(newest, 0, 0).ok()?;
+        let newest = Some(newest).filter(|_| file_bytes <= WITNESS_SNAPSHOT_BYTES_MAX)?;
+        let decoded = snapshots.decode(newest, quorate_codec::read_snapshot);
+        let (meta, _) = decoded.ok()?.ok()?;
+        meta.configuration.is_witness(own).then_some(newest.index)
+    };
+    // The snapshot's last entry shows whether the log belongs to it.
+    LogIndex(of_witness().map_or(0, |saved| saved.0.saturating_sub(1)))
 }
 
 /// Loads the newest snapshot. Before the first one, this is the founding configuration and an empty

@@ -60,6 +60,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(60);
 const APPLY_EFFORT_MAX: usize = 500;
 /// Blocking threads for backups and upkeep, beside those for admitted requests.
 const SPARE_BLOCKING_THREADS: usize = 24;
+/// The log that waits for a follower to catch up may take this part of the memory limit.
+const CATCH_UP_PARTS: u64 = 4;
 const APPEND_BYTES_MAX: usize = 1024 * 1024;
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
 const UNCOMMITTED_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -327,12 +329,14 @@ impl Shared {
         let (stop, watched) = (|| self.stop.clone(), Arc::clone(&self.watched));
         // Not joined: it ends when `watched` is dropped.
         watchdog::spawn(&watched, inbox(), metrics(), config.disk_stall)?;
+        let log_reader = log.reader();
         let (writer, writer_thread) = writer::spawn(log, inbox(), metrics(), watched, stop())?;
         let folder = RecordFolder::of(&config.data_dir);
         let (record, readable, record_thread) = record::spawn(folder.clone(), state, stop())?;
         let (snapshots, snapshot_thread) = snapshot::spawn(SnapshotWorker {
             own: config.own_id(),
             store,
+            log: log_reader,
             recorder: record.recorder(),
             inbox: inbox(),
             peers: Arc::clone(&self.peers),
@@ -542,6 +546,7 @@ fn replica_config(
         incarnation,
         snapshot_entries: config.snapshot.entries,
         snapshot_retain: config.snapshot.retain,
+        catch_up_bytes_max: cgroup_limit().map_or(u64::MAX, |limit| limit / CATCH_UP_PARTS),
         calls_max: CALLS_MAX,
         call_timeout: CALL_TIMEOUT,
         stall_min: STALL_MIN,

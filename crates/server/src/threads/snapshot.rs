@@ -1,18 +1,19 @@
-//! The thread that encodes, saves, reads and receives snapshots, and computes digests of states, so
-//! that the step thread need not.
+//! The thread that encodes, saves, reads and receives snapshots, computes digests of states, and
+//! reads a witness's old entries, so that the step thread need not.
 
 use std::io::{Read, Write};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
 
-use quorate_consensus::{Entry, Message, SnapshotMeta};
+use quorate_consensus::{Entry, Message, SnapshotMeta, UnloadedSuffix};
 use quorate_coord::{Envelope, State};
 use quorate_replica::{Input, PeerMessage, StateDigest};
-use quorate_storage::{OsDisk, SnapshotStore, StorageError};
+use quorate_storage::{LogReader, OsDisk, SnapshotStore, StorageError};
 use quorate_types::{LogIndex, ReplicaId, Term};
 
 use crate::admission::memory::WithinMemory;
+use crate::data::boot::{BootError, decode_record};
 use crate::metrics::Metrics;
 use crate::peer::Peers;
 use crate::stop::{ErrorChain, Stop, StopReason};
@@ -43,6 +44,12 @@ pub(crate) enum Job {
         meta: SnapshotMeta,
         offset: u64,
     },
+    /// Send entries that are only on disk.
+    SendUnloaded {
+        to: ReplicaId,
+        through: Option<ReplicaId>,
+        suffix: UnloadedSuffix,
+    },
     /// Write a piece of an incoming file.
     WriteChunk {
         meta: SnapshotMeta,
@@ -57,6 +64,7 @@ pub(crate) type JobSender = Sender<Job>;
 pub(crate) struct SnapshotWorker {
     pub(crate) own: ReplicaId,
     pub(crate) store: SnapshotStore<OsDisk>,
+    pub(crate) log: LogReader<OsDisk>,
     pub(crate) recorder: Recorder,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) peers: Arc<Peers>,
@@ -108,6 +116,11 @@ impl SnapshotWorker {
                     meta,
                     offset,
                 } => self.send_chunk((to, through), (term, request), meta, offset)?,
+                Job::SendUnloaded {
+                    to,
+                    through,
+                    suffix,
+                } => self.send_unloaded((to, through), suffix),
                 Job::WriteChunk {
                     meta,
                     offset,
@@ -157,11 +170,7 @@ impl SnapshotWorker {
         match self.store.read_chunk(stored(&meta), offset, CHUNK_BYTES) {
             Ok((bytes, total)) => {
                 let message = Message::snapshot_chunk(asked, meta, offset, total, bytes.into());
-                let message = PeerMessage::Consensus(message);
-                match through {
-                    None => self.peers.send(to, message),
-                    Some(next) => self.peers.send(next, message.relayed(self.own, to)),
-                }
+                self.send((to, through), message);
                 Ok(())
             }
             // A newer snapshot replaced it; the follower is offered that one after a timeout.
@@ -170,6 +179,31 @@ impl SnapshotWorker {
                 Ok(())
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// A failure does not stop the witness: its vote and its newer entries are still of use.
+    fn send_unloaded(&self, way: (ReplicaId, Option<ReplicaId>), suffix: UnloadedSuffix) {
+        let read = || -> Result<Vec<_>, BootError> {
+            let records = self.log.read(suffix.indexes(), suffix.bytes_max)?;
+            records.iter().map(decode_record).collect()
+        };
+        match read() {
+            // All members have received them meanwhile.
+            Ok(entries) if entries.is_empty() => {}
+            Ok(entries) => self.send(way, suffix.with(entries)),
+            Err(error) => {
+                let (member, error) = (way.0.0, ErrorChain(&error));
+                tracing::error!(member, %error, "cannot read the entries that a member lacks: it cannot lead before another server has sent them");
+            }
+        }
+    }
+
+    fn send(&self, (to, through): (ReplicaId, Option<ReplicaId>), message: Message<Envelope>) {
+        let message = PeerMessage::Consensus(message);
+        match through {
+            None => self.peers.send(to, message),
+            Some(next) => self.peers.send(next, message.relayed(self.own, to)),
         }
     }
 

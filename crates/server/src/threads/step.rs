@@ -407,6 +407,17 @@ impl Hands {
                     offset,
                 });
             }
+            Output::SendUnloaded {
+                to,
+                suffix,
+                through,
+            } => {
+                return self.snapshot_job(Job::SendUnloaded {
+                    to,
+                    through,
+                    suffix,
+                });
+            }
             Output::WriteSnapshotChunk {
                 from: _,
                 meta,

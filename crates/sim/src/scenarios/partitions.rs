@@ -155,6 +155,11 @@ pub(super) const WITNESS_KNOWS_MORE: Scenario = Scenario {
             ("suffixes", struck(stats, "log suffix sent"), 24..),
             ("leaders", stats.leaders, ELECTIONS..),
             (
+                "read from disk",
+                struck(stats, "witness sent entries from its disk"),
+                12..,
+            ),
+            (
                 "dropped by the witness",
                 checked(stats, "witnesses_keep_what_others_lack"),
                 100..,

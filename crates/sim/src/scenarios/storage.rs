@@ -139,6 +139,30 @@ pub(super) const SNAPSHOT_CUT_MIDWAY: Scenario = Scenario {
     },
 };
 
+/// A member returns while clients write so much that many snapshots become due during the transfer
+/// of one. It must catch up while they go on.
+pub(super) const SNAPSHOTS_OUTRUN_TRANSFER: Scenario = Scenario {
+    name: "snapshots-outrun-transfer",
+    rule: "7",
+    setup: || {
+        let away = Fault::Crash {
+            server: 2,
+            power: false,
+            down: ms(1_000),
+        };
+        let mut setup = peaceful(3, again(ms(2_000), ms(1), 1, &away));
+        setup.chunk_bytes = 64;
+        setup.snapshot_entries = 4;
+        setup.snapshot_retain = 0;
+        setup.think_max = ms(60);
+        setup
+    },
+    shows: |stats| {
+        let in_time = struck(stats, "snapshot installed before the next replaced it");
+        vec![("caught up under load", in_time, 9..)]
+    },
+};
+
 /// All servers lose power at once, at each point around a write. What was acknowledged must already
 /// be durable at a quorum.
 pub(super) const POWER_LOST_AROUND_WRITES: Scenario = Scenario {

@@ -25,6 +25,7 @@ pub(super) type Chain = [u8; 32];
 
 /// Bytes before the payload.
 pub(super) const FRAME_HEADER: usize = 72;
+const LEN_AT: usize = 32;
 const CRC_AT: usize = 36;
 const CHAIN_AT: usize = 40;
 const MAGIC: u32 = u32::from_le_bytes(*b"qlfr");
@@ -105,6 +106,12 @@ impl<'a> Frame<'a> {
     pub(super) fn size(&self) -> u64 {
         (FRAME_HEADER + self.payload.len()) as u64
     }
+}
+
+/// The size that a frame's header claims; zero if it is incomplete.
+pub(super) fn announced_size(header: &[u8]) -> u64 {
+    let payload = header.get(LEN_AT..).and_then(|it| Reader::new(it).u32());
+    payload.map_or(0, |len| FRAME_HEADER as u64 + u64::from(len))
 }
 
 /// Completes a frame whose payload is in `buffer` after [`FRAME_HEADER`] free bytes. Returns its

@@ -15,6 +15,8 @@ use std::io;
 use quorate_types::{LogIndex, Term};
 
 use super::frame::{self, Chain, Frame, FrameKind, Operation, Place};
+use super::reader::Bookmarks;
+use super::skipped::Skipped;
 use crate::StorageError;
 use crate::bytes::Reader;
 use crate::log_store::{Record, Vote};
@@ -91,7 +93,7 @@ impl Header {
         bytes
     }
 
-    fn decode(file: &str, bytes: &[u8]) -> Result<Self, StorageError> {
+    pub(super) fn decode(file: &str, bytes: &[u8]) -> Result<Self, StorageError> {
         let damaged = || StorageError::rotten(file, 0, "the segment's header fails its checksum");
         let (fields, crc) = bytes
             .get(..HEADER)
@@ -180,6 +182,9 @@ pub(crate) struct Replay {
     /// The records before `summary.next` that are still in a file. Older ones may be gone with
     /// their segments.
     pub(super) records: VecDeque<Record>,
+    /// Those that precede `records`, and are not loaded.
+    pub(super) skipped: Skipped,
+    pub(super) bookmarks: Bookmarks,
 }
 
 #[derive(Debug)]
@@ -204,6 +209,7 @@ pub(super) fn scan(
     segment: u64,
     bytes: &[u8],
     replay: &mut Option<Replay>,
+    skip_through: LogIndex,
 ) -> Result<Scanned, StorageError> {
     let file = file_name(segment);
     let header = Header::decode(&file, bytes)?;
@@ -219,6 +225,8 @@ pub(super) fn scan(
         chain: header.chain,
         summary: header.summary,
         records: VecDeque::new(),
+        skipped: Skipped::through(skip_through),
+        bookmarks: Bookmarks::default(),
     });
     if header.number != replay.number
         || header.chain != replay.chain
@@ -275,7 +283,7 @@ pub(crate) fn check_in_use(
     replay: &mut Option<Replay>,
     read_again: Option<impl FnOnce(usize) -> io::Result<Vec<u8>>>,
 ) -> Result<(), StorageError> {
-    let scanned = scan(segment, bytes, replay)?;
+    let scanned = scan(segment, bytes, replay, LogIndex::ZERO)?;
     let replay = replay.as_mut().expect("a scan leaves what it read");
     replay.records.clear();
     scanned.check_proven(replay.number)?;
@@ -378,6 +386,8 @@ impl Replay {
     fn apply(&mut self, batch: &Frame<'_>, file: &str) -> Result<LogIndex, StorageError> {
         let nonsense = |what: &str| StorageError::rotten(file, batch.place.offset, what.to_owned());
         let mut index_max = LogIndex::ZERO;
+        let next = self.summary.next;
+        let mut changed = next;
         let mut reader = Reader::new(batch.payload);
         while !reader.is_empty() {
             match frame::decode_operation(&mut reader)
@@ -389,13 +399,17 @@ impl Replay {
                     }
                     index_max = record.index;
                     self.summary.next = record.index.next();
-                    self.records.push_back(record);
+                    if !self.skipped.skips(&record) {
+                        self.records.push_back(record);
+                    }
                 }
                 Operation::Truncate { from } => {
                     if from <= self.summary.purged.0 || from > self.summary.next {
                         return Err(nonsense("a truncation reaches outside of the log"));
                     }
                     self.summary.next = from;
+                    changed = changed.min(from);
+                    self.skipped.truncate(from);
                     while self
                         .records
                         .back()
@@ -411,6 +425,7 @@ impl Replay {
                         ));
                     }
                     self.summary.purged = (through, term);
+                    self.skipped.purge(through);
                     self.summary.next = self.summary.next.max(through.next());
                     while self
                         .records
@@ -423,19 +438,18 @@ impl Replay {
                 Operation::Vote(vote) => self.summary.vote = vote,
             }
         }
+        self.bookmarks.note_batch(batch.place, changed, next);
         self.number = batch.place.number;
         self.chain = batch.chain;
         Ok(index_max)
     }
 
-    /// Whether `records` has every record from the purged position to the end.
+    /// Whether every record from the purged position to the end was found.
     pub(super) fn is_contiguous(&self) -> bool {
-        let found = self.records.len() as u64;
+        let found = self.skipped.count() + self.records.len() as u64;
         let wanted = self.summary.next.0 - self.summary.purged.0.next().0;
-        found == wanted
-            && self
-                .records
-                .front()
-                .is_none_or(|record| record.index == self.summary.purged.0.next())
+        let loaded = self.records.front().map(|record| record.index);
+        let first = self.skipped.first().or(loaded);
+        found == wanted && first.is_none_or(|first| first == self.summary.purged.0.next())
     }
 }

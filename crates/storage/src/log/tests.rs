@@ -627,7 +627,7 @@ fn forged(header: Header, put: impl Fn(&mut Vec<u8>)) -> Result<(), StorageError
     frame::seal(&mut batch, FrameKind::Batch, place, &header.chain);
     bytes.extend(batch);
     let mut replay = None;
-    segment::scan(header.segment, &bytes, &mut replay)?;
+    segment::scan(header.segment, &bytes, &mut replay, LogIndex::ZERO)?;
     let replay = replay.unwrap();
     assert!(replay.summary.next > replay.summary.purged.0);
     Ok(())
@@ -686,5 +686,65 @@ fn operation_that_no_log_writes_is_refused() {
         },
     ] {
         assert!(refused(forged(bad, |_| {})), "{bad:?}");
+    }
+}
+
+/// Checks the reader, and an opening that skips records, against an opening that loads them all.
+fn check_unloaded_records(log: &SimLog, disk: &SimDisk, rng: &mut fastrand::Rng) {
+    let (_, whole) = open(&disk.fork()).unwrap();
+    let Some(last) = whole.records.last().map(|record| record.index) else {
+        return;
+    };
+    let count = rng.usize(..whole.records.len());
+    let (before, rest) = whole.records.split_at(count);
+    let options = LogOptions {
+        skip_through: LogIndex(rest[0].index.0 - 1),
+        ..LogOptions::small()
+    };
+    let (reopened, part) = FileLog::open(disk.fork(), options).unwrap();
+    let runs = before.chunk_by(|a, b| a.term == b.term);
+    let ends = runs.map(|run| (run[run.len() - 1].index, run[0].term));
+    assert_eq!(part.skipped, Vec::from_iter(ends));
+    assert_eq!(part.records, rest);
+    for reader in [log.reader(), reopened.reader()] {
+        let read = |bytes_max| reader.read(rest[0].index..=last, bytes_max).unwrap();
+        assert_eq!(read(usize::MAX), rest);
+        assert_eq!(read(0)[0], rest[0]);
+    }
+}
+
+#[test]
+fn records_that_are_not_loaded_are_read_back_after_truncations_purges_and_crashes() {
+    for seed in 0..40 {
+        let (disk, mut rng) = (SimDisk::new(seed), fastrand::Rng::with_seed(seed));
+        let (mut log, _) = open(&disk).unwrap();
+        for step in 0..100 {
+            for _ in 0..rng.u32(1..4) {
+                let (first, next) = (log.purged().0.next().0, log.next_index().0);
+                match rng.u32(..12) {
+                    0 => log.truncate_suffix(LogIndex(rng.u64(first..=next))),
+                    1 => log.purge_prefix(LogIndex(first + rng.u64(..3)), Term(1)),
+                    _ => {
+                        let (term, size) = (Term(1 + step / 7), rng.usize(1..3_000));
+                        log.append(&[sample_record(log.next_index(), term, size)])
+                    }
+                }
+                .unwrap();
+            }
+            log.sync().unwrap();
+            if rng.u32(..20) == 0 {
+                // As a crash may leave it: the newest batch is whole only in its mirror slot.
+                let (name, end) = (log.current.name.clone(), log.current.end);
+                put(&mut log, 10).unwrap();
+                if log.current.name == name {
+                    disk.rot(&name, end + FRAME_HEADER as u64, 1);
+                }
+                disk.kill();
+                log = open(&disk).unwrap().0;
+            }
+            if step % 10 == 9 {
+                check_unloaded_records(&log, &disk, &mut rng);
+            }
+        }
     }
 }

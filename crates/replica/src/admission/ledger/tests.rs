@@ -62,7 +62,6 @@ fn each_use_is_refused_from_its_own_level() {
         (write(VitalWrites, Growth::Reports, 100),           [ 90,  90,  90,  80,  90]),
         (write(BulkWrites, Growth::None, 100),               [100, 100, 100, 100, 100]),
         (Use::Deletions,                                     [ 87,  87,  87,  87,  87]),
-        (Use::WitnessEntries,                                [100, 100, 100,   0, 100]),
         (Use::Answer(4_095),                                 [100, 100, 100, 100, 100]),
         (Use::Answer(4_096),                                 [100,  65, 100, 100, 100]),
         (Use::Answer(MIB),                                   [ 65,  65,  65,  65,  65]),

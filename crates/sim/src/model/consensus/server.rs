@@ -290,6 +290,7 @@ impl Server {
             Output::Committed { through } => effects.push(Effect::Committed(through)),
             Output::Confirmed { round } => effects.push(Effect::Confirmed(round)),
             Output::RoleChanged { .. } => {}
+            Output::SendUnloaded { .. } => unreachable!("the model has no witnesses"),
             Output::SendSnapshotChunk {
                 to,
                 term,
@@ -436,6 +437,7 @@ fn start(id: ReplicaId, disk: &Disk, append_bytes_max: usize, now: Time) -> Cons
         hard_state: disk.hard_state,
         snapshot: disk.snapshot.clone(),
         entries: disk.entries.clone(),
+        unloaded: Vec::new(),
     };
     Consensus::new(config(id, append_bytes_max), boot, now)
 }
