@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_types::Revision;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::api::ApiState;
 use crate::context::CallContext;
@@ -78,6 +78,22 @@ impl Contact {
             Some(_) => Err(cut_off()),
             None => Ok(()),
         }
+    }
+
+    /// Waits out an election, but no longer than `at_least` at a server that is cut off.
+    pub(crate) async fn finds_leader(&self, at_least: Duration) -> bool {
+        let Some(lost_at) = self.0.borrow().lost_at else {
+            return true;
+        };
+        let deadline = (lost_at + self.lease_patience()).max(Instant::now() + at_least);
+        let mut seen = self.0.subscribe();
+        let found = timeout_at(deadline, seen.wait_for(|it| it.lost_at.is_none())).await;
+        found.is_ok()
+    }
+
+    /// Whether no leader was known for longer than an election takes.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.check(self.lease_patience()).is_err()
     }
 
     /// Refuses if this server may be more than `limit` behind, as on a narrow link.

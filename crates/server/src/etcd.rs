@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Router;
 use quorate_coord::kv::{AuthError, AuthStore, KvError};
 use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
-use quorate_replica::{Request as Call, Response as Answer};
+use quorate_replica::{Refusal, Request as Call, Response as Answer};
 use quorate_types::{LogIndex, Revision};
 use quorate_wire::api;
 use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
@@ -26,9 +26,11 @@ mod cluster;
 mod compaction;
 mod convert;
 mod election;
+mod elsewhere;
 mod errors;
 mod gate;
 mod gateway;
+mod granted;
 mod group_history;
 mod keep_alives;
 mod kv;
@@ -37,6 +39,7 @@ mod lease_ids;
 mod led;
 pub(crate) mod line;
 mod lock;
+mod login;
 mod maintenance;
 mod observe;
 mod passwords;
@@ -51,6 +54,7 @@ mod watch;
 
 use crate::api::ApiState;
 use crate::config::KeySpaceConfig;
+use crate::contact::Contact;
 use crate::context::CallContext;
 use crate::publish::Version;
 
@@ -85,6 +89,7 @@ pub(crate) struct Etcd {
     quota: Arc<quota::Quota>,
     /// The last compaction, and the memory that deletions have taken since while none was left.
     deleted: Arc<std::sync::Mutex<(u64, u64)>>,
+    granted: Arc<granted::Granted>,
     lease_ids: Arc<lease_ids::LeaseIds>,
     passwords: passwords::Passwords,
     /// Calls that wait for keys to be deleted.
@@ -99,6 +104,7 @@ impl Etcd {
             waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
             api,
             deleted: Arc::default(),
+            granted: Arc::default(),
             lease_ids: Arc::default(),
             restore_wait: Arc::default(),
             quota: Arc::new(quota::Quota::new(config.quota_bytes)),
@@ -168,6 +174,21 @@ impl Etcd {
             Command::GrantLease { .. } => 100,
             _ => 1_000,
         });
+        let lag_max = (caller.context.origin.timeout).map_or(lag_max, |it| lag_max.min(it / 4));
+        let (outcome, index) = self.propose(caller, command).await?;
+        // The change is applied already: don't wait long if this server lags.
+        let reached = self.api.publisher.reached(index, Revision::ZERO);
+        let _ = tokio::time::timeout(lag_max, reached).await;
+        Ok(outcome)
+    }
+
+    /// Proposes a command, and returns once the leader has applied it.
+    async fn propose(
+        &self,
+        caller: &Caller,
+        command: Command,
+    ) -> Result<(Outcome, LogIndex), Status> {
+        self.await_leader(caller).await?;
         let principal = match command {
             // The principal becomes the lease's owner. Without access control it stays ownerless.
             Command::GrantLease { .. } => caller.principal.clone(),
@@ -181,16 +202,45 @@ impl Etcd {
             api::CONTRACT,
             command,
         );
-        let (outcome, index) = match self.api.calls.call(&caller.context, proposal).await {
-            Answer::Applied { outcome, index } => (outcome, index),
-            Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
-            Answer::Unknown => return Err(errors::timed_out()),
+        match self.api.calls.call(&caller.context, proposal).await {
+            Answer::Applied { outcome, index } => Ok((outcome, index)),
+            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
+            Answer::Unknown => Err(errors::timed_out()),
             other => unreachable!("a proposal was answered with {other:?}"),
+        }
+    }
+
+    /// Refuses a caller that can ask another server, if this one is cut off. Other calls wait for a
+    /// leader in the replica.
+    async fn await_leader(&self, caller: &Caller) -> Result<(), Status> {
+        if caller.retries && !self.api.contact.finds_leader(elsewhere::HOLD_TIME).await {
+            return Err(errors::of_refusal(Refusal::NoLeader));
+        }
+        Ok(())
+    }
+
+    /// Like [`read_index`](Self::read_index), but a caller that can ask another server keeps half
+    /// of its time for that.
+    async fn read_index_for(&self, caller: &Caller) -> Result<LogIndex, Status> {
+        let index = self.read_index(&caller.context);
+        if !caller.retries {
+            return index.await;
+        }
+        self.await_leader(caller).await?;
+        let patience = caller
+            .context
+            .origin
+            .timeout
+            .unwrap_or(REACH_TIMEOUT)
+            .min(REACH_TIMEOUT)
+            / 2;
+        let began = tokio::time::Instant::now();
+        let is_hopeless = |contact: &Contact| {
+            let is_late = began.elapsed() >= patience || contact.check_lag(patience).is_err();
+            contact.is_cut_off() || is_late && contact.is_unfit_for_leases()
         };
-        // The change is applied already: don't wait long if this server lags.
-        let reached = self.api.publisher.reached(index, Revision::ZERO);
-        let _ = tokio::time::timeout(lag_max, reached).await;
-        Ok(outcome)
+        let index = self.api.contact.unless(is_hopeless, index).await;
+        index.ok_or_else(behind)?
     }
 
     /// A version to read: this server's newest if `serializable`, otherwise one that holds
@@ -206,7 +256,7 @@ impl Etcd {
         } else if self.api.contact.is_stuck() {
             return Err(behind());
         } else {
-            self.read_index(&caller.context).await?
+            self.read_index_for(caller).await?
         };
         let reached = async {
             drop(self.api.publisher.reached(index, Revision::ZERO).await);

@@ -102,7 +102,7 @@ fn a_full_disk_stops_that_server_with_a_hint_and_loses_nothing() {
 }
 
 /// A file system on a loop device that can be frozen. Thawed and unmounted when dropped.
-struct Freezable<'a>(&'a Path);
+pub(crate) struct Freezable<'a>(&'a Path);
 
 fn works(program: &str, arguments: &[&str], at: &Path) -> bool {
     let ran = Command::new(program).args(arguments).arg(at).output();
@@ -110,7 +110,7 @@ fn works(program: &str, arguments: &[&str], at: &Path) -> bool {
 }
 
 impl<'a> Freezable<'a> {
-    fn mount(image: &Path, at: &'a Path) -> Option<Self> {
+    pub(crate) fn mount(image: &Path, at: &'a Path) -> Option<Self> {
         std::fs::create_dir_all(at).unwrap();
         std::fs::File::create(image)
             .unwrap()
@@ -124,7 +124,7 @@ impl<'a> Freezable<'a> {
         (mounted.freeze() && mounted.thaw()).then_some(mounted)
     }
 
-    fn freeze(&self) -> bool {
+    pub(crate) fn freeze(&self) -> bool {
         works("fsfreeze", &["-f"], self.0)
     }
 

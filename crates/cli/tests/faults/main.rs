@@ -23,6 +23,7 @@ mod hosts;
 mod identity;
 mod kv_truth;
 mod kv_watch;
+mod lagging;
 mod lock;
 mod members;
 mod nodes;

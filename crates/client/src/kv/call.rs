@@ -24,6 +24,8 @@ const RENEW_ATTEMPT: Duration = Duration::from_millis(700);
 /// Metadata of a read: the oldest revision that it accepts. Only Quorate's servers know it.
 const MIN_REVISION_KEY: &str = "quorate-min-revision";
 const OWNERLESS_KEY: &str = "quorate-ownerless-leases";
+/// Metadata of a client with several servers: one that cannot serve should refuse, and not wait.
+const RETRIES_KEY: &str = "quorate-retries";
 
 /// What a request carries beside its message.
 #[derive(Clone, Debug)]
@@ -32,6 +34,7 @@ pub(super) struct Meta {
     min_revision: u64,
     token: Option<String>,
     has_ownerless_leases: bool,
+    has_other_servers: bool,
 }
 
 impl Meta {
@@ -46,6 +49,9 @@ impl Meta {
             request
                 .metadata_mut()
                 .insert(OWNERLESS_KEY, MetadataValue::from(1));
+        }
+        if self.has_other_servers {
+            (request.metadata_mut()).insert(RETRIES_KEY, MetadataValue::from(1));
         }
         if let Some(token) = self.token.as_ref().and_then(|token| token.parse().ok()) {
             request.metadata_mut().insert("token", token);
@@ -150,6 +156,7 @@ impl Kv {
                     min_revision,
                     token,
                     has_ownerless_leases: self.has_ownerless_leases,
+                    has_other_servers: self.client.server_count() > 1,
                 };
                 let answer = tokio::time::timeout(timeout, call(api.channel(), meta)).await;
                 match answer {

@@ -204,7 +204,7 @@ fn fault_of(text: &str) -> KvFault {
 fn meaning(status: &Status) -> (ErrorKind, KvFault) {
     let fault = fault_of(status.message());
     let kind = match status.code() {
-        Code::Unavailable if quorate_wire::never_sent(status) => {
+        _ if quorate_wire::never_sent(status) => {
             return (ErrorKind::Retry, KvFault::Unreachable);
         }
         // Quorate and etcd send these before proposing anything; other texts may come later.

@@ -7,31 +7,18 @@ use quorate_coord::kv::{
 };
 use quorate_coord::{Command, Reply};
 use quorate_replica::admission::Use;
-use quorate_types::{NAME_BYTES_MAX, WallTime};
+use quorate_types::NAME_BYTES_MAX;
 use quorate_wire::etcd::authpb;
 use quorate_wire::etcd::etcdserverpb as pb;
 use quorate_wire::etcd::etcdserverpb::auth_server::Auth;
 use tonic::{Request, Response, Status};
 
-use super::token::Token;
 use super::{Caller, Etcd, check_size, convert, errors};
 use crate::context::CallContext;
 use crate::publish::Version;
 
 /// Bytes of the key that tokens are signed with.
 const TOKEN_KEY_BYTES: usize = 32;
-
-/// The user can only authenticate by certificate. etcd gives this error no code.
-fn no_password() -> Status {
-    let failed = quorate_text::AUTHENTICATION_FAILED;
-    Status::unknown(format!(
-        "auth: {failed}, password was given for no password user"
-    ))
-}
-
-fn failed() -> Status {
-    errors::of_auth(&AuthError::AuthFailed)
-}
 
 pub(crate) fn draw_token_key() -> Result<Secret, Status> {
     let mut key = Vec::with_capacity(TOKEN_KEY_BYTES);
@@ -189,45 +176,7 @@ impl Auth for Etcd {
         // Ignore the request's token: clients send their old one when they ask for another.
         let own = Caller::own(CallContext::of(request.extensions()).clone());
         let pb::AuthenticateRequest { name, password } = request.into_inner();
-        let version = self.read(&own, false).await?;
-        let auth = version.state.auth();
-        let Some(key) = auth.token_key() else {
-            return Err(errors::of_auth(&AuthError::NotEnabled));
-        };
-        let stored = auth.user(&name).map(|it| it.password.clone());
-        let has_no_password = stored.as_ref().is_some_and(Option::is_none);
-        if has_no_password
-            || !self
-                .passwords
-                .matches(&own.context.origin, &name, password, stored.flatten())
-                .await?
-        {
-            // An unknown name may be a password in the wrong field.
-            let user = auth
-                .user(&name)
-                .and_then(|_| quorate_types::Principal::new(&name).ok());
-            let user = user.unwrap_or_else(crate::tls::anonymous);
-            tracing::info!(user = user.as_str(), "a user failed to authenticate");
-            self.api
-                .note_denied(&user, "a login with a wrong name or password");
-            return Err(if has_no_password {
-                no_password()
-            } else {
-                failed()
-            });
-        }
-        let ttl = self.passwords.token_ttl();
-        let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
-        let token = Token {
-            user: name,
-            revision: auth.revision(),
-            index: version.state.applied().0,
-            expires: WallTime(crate::clock::wall().0.saturating_add(ttl_ms)),
-        };
-        Ok(Response::new(pb::AuthenticateResponse {
-            header: Some(self.header(version.state.kv().revision())),
-            token: token.sign(key.as_bytes()),
-        }))
+        self.log_in(own, name, password).await.map(Response::new)
     }
 
     async fn user_add(

@@ -14,6 +14,7 @@ use quorate_coord::kv::{AuthError, AuthStore, KvCaller, ROOT};
 use quorate_types::{Principal, Revision};
 use tonic::{Request, Status};
 
+use super::elsewhere::Retries;
 use super::token::Shown;
 use super::{Etcd, errors};
 use crate::admission::sharer;
@@ -100,6 +101,8 @@ pub(crate) struct Caller {
     /// Reads wait for this key-value revision.
     pub(crate) min_revision: u64,
     pub(crate) has_ownerless_leases: bool,
+    /// Whether it asks another server if this one refuses.
+    pub(crate) retries: bool,
     pub(crate) context: CallContext,
     credential: Credential,
 }
@@ -113,6 +116,7 @@ impl Caller {
             user: Some(KvCaller::server()),
             min_revision: 0,
             has_ownerless_leases: false,
+            retries: false,
             credential: Credential::Own,
         }
     }
@@ -175,6 +179,7 @@ impl Etcd {
         let user = credential.user(version.state.auth());
         Ok(Caller {
             has_ownerless_leases: headers.contains_key(&OWNERLESS),
+            retries: request.extensions().get::<Retries>().is_some(),
             principal,
             user: user.map_err(|error| errors::of_auth(&error))?,
             min_revision,
@@ -213,9 +218,16 @@ pub(crate) fn user_of_token<B>(
     Ok(credential.user(auth)?.map(|caller| caller.user))
 }
 
-/// Delays a call until this server has applied as much as the server that made its token.
+/// Delays a call whose token this server does not accept, until it has applied as much as the
+/// server that made the token.
 pub(crate) async fn catch_up<B>(api: &ApiState, request: &mut http::Request<B>) {
-    if let Some(Credential::Token(shown)) = Credential::noted(request) {
+    let credential = Credential::noted(request);
+    if let Some(credential @ Credential::Token(shown)) = &credential
+        && !matches!(
+            credential.user(api.publisher.version().state.auth()),
+            Ok(Some(_))
+        )
+    {
         // If that takes too long, the token's check fails.
         let reached = api.publisher.reached(shown.index(), Revision::ZERO);
         let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, reached).await;

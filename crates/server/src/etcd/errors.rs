@@ -16,6 +16,7 @@ use quorate_wire::api::ApiError;
 use tonic::{Code, Status};
 
 use crate::admission::Overloaded;
+use crate::http::headers::CLIENT_API_VERSION;
 pub(super) use crate::http::refusal::of_stream as of_refused_stream;
 use crate::policy::{Policy, Tag};
 
@@ -31,7 +32,10 @@ const FAILED_PRECONDITION_SINCE: (u32, u32) = (3, 6);
 #[error("{self:?}")]
 pub(crate) enum Cause {
     TimedOut,
+    /// Nothing was applied.
     Behind,
+    /// Nothing was applied.
+    NoLeader,
     LeaseExists,
 }
 
@@ -50,7 +54,7 @@ impl Cause {
 /// with writes, too. Quorate's own client also reads the reason.
 pub(crate) fn not_served(mut why: ApiError, policy: &Policy, headers: &HeaderMap) -> Status {
     let version = headers
-        .get("client-api-version")
+        .get(&CLIENT_API_VERSION)
         .and_then(|version| version.to_str().ok()?.split_once('.'))
         .and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
     let is_precondition =
@@ -65,8 +69,10 @@ pub(crate) fn not_served(mut why: ApiError, policy: &Policy, headers: &HeaderMap
 /// A refusal by the replica; nothing was applied.
 pub(crate) fn of_refusal(refusal: Refusal) -> Status {
     match refusal {
-        Refusal::NoLeader => Status::unavailable("etcdserver: no leader"),
-        Refusal::NotLeader { .. } => Status::unavailable("etcdserver: leader changed"),
+        Refusal::NoLeader => Cause::NoLeader.mark(Status::unavailable("etcdserver: no leader")),
+        Refusal::NotLeader { .. } => {
+            Cause::NoLeader.mark(Status::unavailable("etcdserver: leader changed"))
+        }
         Refusal::Overloaded { retry_after_ms } => Overloaded { retry_after_ms }.into(),
         Refusal::BadTransfer => Status::failed_precondition("etcdserver: bad leader transferee"),
         Refusal::Witness => Status::unavailable(NOT_SERVED),

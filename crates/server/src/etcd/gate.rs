@@ -15,6 +15,7 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
+use super::elsewhere::{HOLD_TIME, Retries};
 use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
 use crate::contact::{Contact, NO_LEADER_TIME};
 use crate::http::Connection;
@@ -82,18 +83,42 @@ impl Gate {
         let has_password = policy.has(Tag::Login) || caller::shows_token(request.headers());
         let connection = request.extensions().get::<Connection>().cloned();
         let served = Box::pin(self.check_and_serve(policy, request, serve));
-        let served = (self.etcd.api.contact)
-            .unless(Contact::is_unfit_for_leases, served)
-            .await;
         let api = &self.etcd.api;
+        let is_hopeless = |contact: &Contact| match policy.has(Tag::Login) {
+            // The leader confirms a login at a server that lags.
+            true if contact.has_caught_up() => contact.is_cut_off(),
+            _ => contact.is_unfit_for_leases(),
+        };
+        let served = api.contact.unless(is_hopeless, served).await;
         // Without a leader, a call may also be refused at once.
-        let is_refused = served.is_none()
-            || api.contact.check(api.contact.lease_patience()).is_err()
-            || witness::refusal(api).is_some();
+        let is_refused =
+            served.is_none() || api.contact.is_cut_off() || witness::refusal(api).is_some();
         if let Some(connection) = connection.filter(|_| is_refused) {
             connection.send_away(has_password);
         }
         served.unwrap_or_else(|| errors::behind().into_http())
+    }
+
+    /// Waits until this server has caught up after its start: briefly, if the client can ask
+    /// another. Notes that for the call's handler.
+    async fn await_rights(
+        &self,
+        policy: &Policy,
+        retries: Option<Retries>,
+        request: &mut Request<Body>,
+    ) -> Result<(), Status> {
+        let retries = retries.filter(|it| *it != Retries::Unknown);
+        if let Some(retries) = retries {
+            request.extensions_mut().insert(retries);
+        }
+        let known = access::await_rights(&self.etcd.api, policy, request);
+        let known = match retries {
+            Some(_) => {
+                (tokio::time::timeout(HOLD_TIME, known).await).map_err(|_| errors::behind())?
+            }
+            None => known.await,
+        };
+        known.map_err(|refused| access::refusal_as_etcd(&refused))
     }
 
     async fn check_and_serve(
@@ -105,8 +130,13 @@ impl Gate {
         if let Some(refused) = witness::refuse_etcd(&self.etcd.api, policy, &request) {
             return refused.into_http();
         }
-        if let Err(refused) = access::await_rights(&self.etcd.api, policy, &mut request).await {
-            return access::refusal_as_etcd(&refused).into_http();
+        let retries = Retries::of(policy, request.headers());
+        let reword = |response| match retries {
+            Some(retries) => retries.reword(response),
+            None => response,
+        };
+        if let Err(refused) = self.await_rights(policy, retries, &mut request).await {
+            return reword(refused.into_http());
         }
         caller::catch_up(&self.etcd.api, &mut request).await;
         let is_guarded = self
@@ -122,7 +152,7 @@ impl Gate {
             && let Err(refused) =
                 Box::pin(access::admit(&self.etcd.api, policy, &mut request)).await
         {
-            return access::refusal_as_etcd(&refused).into_http();
+            return reword(access::refusal_as_etcd(&refused).into_http());
         }
         let admitted = is_guarded.then(|| access::Admitted::of(&request));
         let needs_leader = led::is_required(request.headers());
@@ -141,7 +171,7 @@ impl Gate {
         if let Some(admitted) = admitted {
             admitted.note(&self.etcd.api, &response);
         }
-        let response = answers::finish(response);
+        let response = answers::finish(reword(response));
         match needs_leader {
             true => led::end_without_leader(response, Arc::clone(&self.etcd.api), is_watch),
             false if is_watch => led::end_when_stuck(response, Arc::clone(&self.etcd.api)),

@@ -67,20 +67,33 @@ impl Etcd {
             ttl_ms,
         };
         match self.apply(caller, command).await? {
-            Reply::LeaseGranted { session, ttl_ms } => Ok((session, ttl_ms)),
+            Reply::LeaseGranted { session, ttl_ms } => {
+                let applied = self.api.publisher.version().state.revision();
+                self.granted.note(session, caller.sharer(), applied);
+                Ok((session, ttl_ms))
+            }
             other => Err(errors::unexpected(&other)),
         }
     }
 
-    /// The session of a lease that the caller may keep alive. If this server knows none, it first
-    /// catches up with what is committed.
+    /// The session of a lease that the caller may keep alive. If this server knows none, and
+    /// has granted none to the caller, it first catches up with what is committed.
     async fn session(&self, caller: &Caller, id: i64) -> Result<Option<SessionKey>, Status> {
         let Ok(id) = u64::try_from(id).map(SessionId) else {
             return Ok(None);
         };
-        if let Some(found) = renewable(&self.api.publisher.version().state, caller, id)? {
+        let version = self.api.publisher.version();
+        if let Some((session, user)) = self.granted.find(id, version.state.revision())
+            && user == caller.sharer()
+        {
+            caller.check(version.state.auth(), AuthStore::check_known)?;
+            return Ok(Some(session));
+        }
+        if let Some(found) = renewable(&version.state, caller, id)? {
             return Ok(Some(found));
         }
+        // A waiting call must not keep an old version in memory.
+        drop(version);
         renewable(&self.newest_unless_lagging(caller).await?.state, caller, id)
     }
 

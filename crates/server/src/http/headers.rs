@@ -17,3 +17,7 @@ pub(crate) static RETRY_AGE: HeaderName = HeaderName::from_static("quorate-retry
 /// The cluster time: the server's in a response, the last one that the client saw in a request.
 pub(crate) static CLUSTER_TIME: HeaderName =
     HeaderName::from_static(quorate_wire::CLUSTER_TIME_HEADER);
+/// Only etcd's Go client sends this.
+pub(crate) static CLIENT_API_VERSION: HeaderName = HeaderName::from_static("client-api-version");
+/// The caller asks another server after a refusal that applied nothing.
+pub(crate) static RETRIES: HeaderName = HeaderName::from_static("quorate-retries");

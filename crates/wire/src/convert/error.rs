@@ -115,7 +115,7 @@ pub fn error_of(status: &Status) -> ApiError {
         Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => {
             ApiErrorKind::Invalid
         }
-        Code::Unavailable if never_sent(status) => {
+        _ if never_sent(status) => {
             let message = format!("connect: {}", chain(status));
             return ApiError {
                 kind: ApiErrorKind::Unreachable,
@@ -137,17 +137,25 @@ pub fn error_of(status: &Status) -> ApiError {
     }
 }
 
-/// Whether the error's chain proves that no connection was made. Otherwise the call counts as sent.
+/// Whether the error's chain proves that no server has begun the call. Otherwise it counts as sent.
 #[must_use]
 pub fn never_sent(status: &Status) -> bool {
-    let mut cause = std::error::Error::source(status);
-    while let Some(error) = cause {
-        if error.downcast_ref::<tonic::ConnectError>().is_some() {
-            return true;
-        }
-        cause = error.source();
-    }
-    false
+    // The connection closed while the request was still in its queue.
+    let was_queued = hyper::Error::is_canceled;
+    // A server that stops names the last stream that it serves (RFC 9113, section 8.7). Only later
+    // streams fail with its GOAWAY.
+    let was_refused = |error: &h2::Error| {
+        error.is_remote()
+            && match error.reason() {
+                Some(h2::Reason::NO_ERROR) => error.is_go_away(),
+                reason => reason == Some(h2::Reason::REFUSED_STREAM),
+            }
+    };
+    std::iter::successors(std::error::Error::source(status), |error| error.source()).any(|error| {
+        error.is::<tonic::ConnectError>()
+            || error.downcast_ref().is_some_and(was_queued)
+            || error.downcast_ref().is_some_and(was_refused)
+    })
 }
 
 /// The message with its causes, without repetitions.
@@ -182,5 +190,66 @@ impl Convert<String> for ApiErrorKind {
 
     fn encode(self) -> String {
         self.code().to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tonic::transport::Endpoint;
+
+    use super::*;
+    use crate::etcd::etcdserverpb::PutRequest;
+    use crate::etcd::etcdserverpb::kv_client::KvClient;
+
+    const HEADERS: u8 = 1;
+    const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+
+    fn go_away(last_stream: u8) -> Vec<u8> {
+        vec![0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, last_stream, 0, 0, 0, 0]
+    }
+
+    fn reset(reason: u8) -> Vec<u8> {
+        vec![0, 0, 4, 3, 0, 0, 0, 0, 1, 0, 0, 0, reason]
+    }
+
+    /// The error of a put at a server that answers its stream with this frame, and hangs up.
+    async fn error_after(frame: Vec<u8>) -> Status {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            socket.write_all(&SETTINGS).await.unwrap();
+            socket.read_exact(&mut [0; 24]).await.unwrap();
+            let mut head = [0; 9];
+            while head[3] != HEADERS {
+                socket.read_exact(&mut head).await.unwrap();
+                let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+                socket.read_exact(&mut payload).await.unwrap();
+            }
+            socket.write_all(&frame).await.unwrap();
+            socket.shutdown().await.unwrap();
+            drop(socket.read_to_end(&mut Vec::new()).await);
+        });
+        let mut client = KvClient::new(Endpoint::from_shared(address).unwrap().connect_lazy());
+        client.put(PutRequest::default()).await.unwrap_err()
+    }
+
+    #[tokio::test]
+    async fn only_a_stream_that_the_server_has_not_begun_counts_as_never_sent() {
+        let cases = [
+            (go_away(0), true),
+            (reset(7), true),
+            (go_away(1), false),
+            (reset(0), false),
+            (reset(8), false),
+            (Vec::new(), false),
+        ];
+        for (frame, is_unsent) in cases {
+            let status = error_after(frame).await;
+            assert_eq!(never_sent(&status), is_unsent, "{status:?}");
+            assert_eq!(error_of(&status).kind.may_be_applied(), !is_unsent);
+        }
     }
 }
