@@ -5,6 +5,7 @@
 mod etcd_diff;
 mod nettest;
 mod programs;
+mod rolling_restart;
 mod upgrade;
 
 use std::process::ExitCode;
@@ -17,6 +18,7 @@ use clap::Parser;
 enum Trial {
     EtcdDiff(etcd_diff::Options),
     Nettest(nettest::Options),
+    RollingRestart(rolling_restart::Options),
     Upgrade(upgrade::Options),
 }
 
@@ -24,6 +26,7 @@ fn main() -> ExitCode {
     let done = match Trial::parse() {
         Trial::EtcdDiff(options) => etcd_diff::run(&options),
         Trial::Nettest(options) => nettest::run(&options),
+        Trial::RollingRestart(options) => rolling_restart::run(&options),
         Trial::Upgrade(options) => upgrade::run(&options),
     };
     match done {

@@ -44,6 +44,9 @@ enum Task {
     /// Runs servers in network namespaces, injects faults, and measures how long writes stop.
     #[command(disable_help_flag = true)]
     Nettest(Trial),
+    /// Restarts three servers in turn under load, beside etcd, and counts failed calls.
+    #[command(disable_help_flag = true)]
+    RollingRestart(Trial),
     /// Upgrades a cluster from the released program to this one and back, under load.
     #[command(disable_help_flag = true)]
     Upgrade(Trial),
@@ -85,6 +88,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::Crashtest(options) => crashtest::run(&options),
         Task::EtcdDiff(trial) => try_servers("etcd-diff", &trial),
         Task::Nettest(trial) => try_servers("nettest", &trial),
+        Task::RollingRestart(trial) => try_servers("rolling-restart", &trial),
         Task::Upgrade(trial) => try_servers("upgrade", &trial),
         Task::ManyGroups => long_test("200_000_groups"),
         Task::Operations => long_test("200_operations"),
