@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_client::{NameError, NodeName};
+use quorate_client::{NameError, NodeName, ROLE_LABEL};
 use quorate_times::{TimeError, parse_duration};
 use serde::Deserialize;
 
@@ -29,6 +29,7 @@ pub struct Config {
     /// Where the journal and the output of steps are kept.
     pub(crate) state_dir: Option<PathBuf>,
     pub(crate) health: Option<HealthCommand>,
+    pub(crate) role: Option<RoleCommands>,
     #[serde(default)]
     pub(crate) labels: BTreeMap<String, String>,
     #[serde(default)]
@@ -66,6 +67,17 @@ pub(crate) struct HealthCommand {
     pub(crate) run: Vec<String>,
     interval: Option<String>,
     timeout: Option<String>,
+}
+
+/// For a database that elects its own primary.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RoleCommands {
+    /// Prints the role. It runs with the health command, under the same timeout.
+    pub(crate) run: Vec<String>,
+    /// Makes a primary hand over, before a step that drains.
+    #[serde(default)]
+    pub(crate) step_down: Vec<String>,
 }
 
 /// A mistake in the agent's file.
@@ -138,7 +150,21 @@ impl Config {
         if let Some(health) = &self.health {
             check_command("health", &health.run, [&health.interval, &health.timeout])?;
         }
-        Ok(())
+        self.check_role()
+    }
+
+    fn check_role(&self) -> Result<(), ConfigError> {
+        let Some(role) = &self.role else {
+            return Ok(());
+        };
+        let wrong = |why: &str| Err(ConfigError::Table("role".into(), why.into()));
+        if self.health.is_none() {
+            return wrong("it runs with the health command, so add `[health]`");
+        }
+        if self.labels.contains_key(ROLE_LABEL) {
+            return wrong("it sets the label `role`, so remove that from `[labels]`");
+        }
+        check_command("role", &role.run, [])
     }
 
     /// Each database is a node of its own, with its own steps and health.
@@ -149,6 +175,7 @@ impl Config {
             node: crate::database::node_of(&self.node, name),
             state_dir: self.state_dir.clone(),
             health: None,
+            role: None,
             labels,
             commands: self.databases[name].commands.clone(),
             databases: BTreeMap::new(),
@@ -178,6 +205,7 @@ impl Config {
         let commands = recipes.flat_map(|it| [&it.run, &it.check, &it.done, &it.undo]);
         let commands = commands.chain(databases.flat_map(|it| &it.exec).flat_map(|it| it.all()));
         let commands = commands.chain(self.health.iter().map(|it| &it.run));
+        let commands = commands.chain(self.role.iter().flat_map(|it| [&it.run, &it.step_down]));
         commands.filter_map(|words| Some(words.first()?.as_str()))
     }
 }

@@ -24,6 +24,7 @@ mod log;
 mod output;
 pub mod process;
 pub mod resp;
+mod role;
 mod sentinel;
 mod serve;
 mod session;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
-    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, Revision, Session,
+    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, ROLE_LABEL, Revision, Session,
     SessionOptions, StepOutcome,
 };
 use tokio::sync::{Mutex, Notify, watch};
@@ -19,6 +19,7 @@ use crate::config::{Config, HealthCommand};
 use crate::health::probe;
 use crate::journal::Journal;
 use crate::log::log;
+use crate::role::Member;
 use crate::serve::AgentError;
 use crate::step::run_step;
 
@@ -63,6 +64,10 @@ impl Agent {
         self.session.ttl()
     }
 
+    pub(crate) fn config(&self) -> Arc<Config> {
+        Arc::clone(&self.config.borrow())
+    }
+
     pub(crate) fn database(&self) -> Option<crate::database::Handle> {
         self.config.borrow().database.clone()
     }
@@ -71,11 +76,11 @@ impl Agent {
     /// later orders, if it made an offer.
     async fn refresh(&self) -> Result<Option<FencingToken>, Error> {
         let mut offered = self.offered.lock().await;
-        let config = Arc::clone(&self.config.borrow());
+        let config = self.config();
         let service_start = *self.session.service_start().borrow();
         // A command that is being stopped, or cannot be, may still take the node down.
         let is_idle = Arc::strong_count(&self.running) == 1;
-        let health = match &config.health {
+        let mut health = match &config.health {
             _ if is_idle && matches!(self.journal.try_lock(), Ok(None)) => {
                 NodeHealth::Failing(STILL_RUNS.into())
             }
@@ -85,9 +90,18 @@ impl Agent {
                 None => NodeHealth::Unchecked,
             },
         };
+        let mut labels = config.labels.clone();
+        if let Some(member) = Member::of(&config, &self.node) {
+            match member.role().await {
+                Ok(role) => drop(labels.insert(ROLE_LABEL.to_owned(), role)),
+                // Otherwise a broken command would go unnoticed, and the primary go first.
+                Err(why) if health == NodeHealth::Passing => health = NodeHealth::Failing(why),
+                Err(_) => {}
+            }
+        }
         let view = AgentView {
             node: self.node.clone(),
-            labels: config.labels.clone(),
+            labels,
             commands: config.commands.keys().cloned().collect(),
         };
         let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
@@ -188,7 +202,7 @@ impl Agent {
         let orders = self.session.serve_orders(|order, progress| {
             let agent = Arc::clone(self);
             async move {
-                let config = Arc::clone(&agent.config.borrow());
+                let config = agent.config();
                 let Some(recipe) = config.commands.get(&order.order.run) else {
                     let why = format!("the agent knows no {:?}", order.order.run);
                     return StepOutcome::NeedsOperator(why).into();

@@ -22,6 +22,7 @@ use crate::lease::Line;
 use crate::log::log;
 use crate::output::{Log, last_line, last_line_of};
 use crate::process;
+use crate::role::Member;
 use crate::session::Agent;
 use crate::supervisor::{Cause, Ended, Job, STOP_TIMEOUT};
 
@@ -143,6 +144,9 @@ impl Step<'_> {
                            if it is unhealthy";
                 return Err(StepOutcome::Failed(why.into()));
             }
+            self.step_down()
+                .await
+                .map_err(|why| StepOutcome::Failed(format!("it did not run: {why}")))?;
             let verb = if order.undoes { "undo " } else { "" };
             let output = self.agent.journal.path_of(order).with_extension("log");
             let command = [&order.run].into_iter().chain(&order.arguments);
@@ -152,7 +156,7 @@ impl Step<'_> {
                 command.join(" "),
                 output.display()
             ));
-            // The time that `done` took does not count.
+            // The time that `done` and `step_down` took does not count.
             self.timeout_at = boot_time() + recipe.timeout();
             let ended = self.run(words, true).await?;
             let why = describe(words, &ended);
@@ -167,6 +171,20 @@ impl Step<'_> {
         self.await_check()
             .await
             .inspect_err(|_| self.forget_success())
+    }
+
+    /// The servers drain only the groups that they elect, not a database's own primary.
+    async fn step_down(&self) -> Result<(), String> {
+        let config = self.agent.config();
+        let member = Member::of(&config, &self.agent.node).filter(|_| self.order.drains);
+        if let Some(member) = member
+            && member.must_step_down().await?
+        {
+            self.log("the primary steps down");
+            self.progress.say("the primary steps down");
+            member.step_down(self.recipe.timeout()).await?;
+        }
+        Ok(())
     }
 
     /// An operator may roll the node back before a retry, so the success must not count again.

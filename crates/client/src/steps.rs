@@ -162,7 +162,7 @@ impl Session {
     {
         self.offer_agent(&agent, &NodeHealth::Unchecked, Revision::ZERO)
             .await?;
-        self.serve_orders(move |order, progress| {
+        let orders = self.serve_orders(move |order, progress| {
             let handled = handler(order.order, progress);
             async {
                 handled
@@ -170,11 +170,33 @@ impl Session {
                     .map_or_else(StepOutcome::Failed, |()| StepOutcome::Done)
                     .into()
             }
-        })
-        .await
+        });
+        tokio::select! {
+            ended = orders => ended,
+            ended = self.answer_roll_calls(&agent) => ended,
+        }
     }
 
-    /// The revision at which the service on this agent's node last opened a session. It rises while
+    /// Repeats the offer of an agent without a health check whenever the servers ask for it. Run it
+    /// beside [`serve_orders`](Self::serve_orders), or steps on other nodes wait for this session's
+    /// keep-alives instead, which takes up to a TTL.
+    ///
+    /// # Errors
+    /// As for [`serve_steps`](Self::serve_steps).
+    pub async fn answer_roll_calls(&self, agent: &AgentView) -> Result<(), Error> {
+        let (mut due, mut answered) = (self.service_start(), Revision::ZERO);
+        loop {
+            answered = match due.wait_for(|due| *due > answered).await {
+                Ok(due) => *due,
+                Err(_) => return Ok(()),
+            };
+            self.offer_agent(agent, &NodeHealth::Unchecked, answered)
+                .await?;
+        }
+    }
+
+    /// A revision that rises when the service on this agent's node opens a session, and when a step
+    /// on another node asks whether this one is up. It rises only while
     /// [`serve_orders`](Self::serve_orders) runs.
     #[must_use]
     pub fn service_start(&self) -> watch::Receiver<Revision> {
@@ -185,7 +207,8 @@ impl Session {
     /// when the commands or the node's health change.
     ///
     /// A restart may have wiped the service, so a pass counts only for one of its sessions. Read
-    /// [`service_start`](Self::service_start) before the check, and check again when it changes.
+    /// [`service_start`](Self::service_start) before the check, and check and offer again when
+    /// it changes: steps on other nodes wait for that.
     ///
     /// # Errors
     /// As for [`serve_steps`](Self::serve_steps).

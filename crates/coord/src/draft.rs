@@ -11,7 +11,7 @@ use crate::context::Context;
 pub struct PlanInput {
     /// Its wall clock, for maintenance windows.
     pub wall: WallTime,
-    /// When it last got a keep-alive of each of [`crate::Nodes::sessions_in_doubt`].
+    /// When it last got a keep-alive of each of [`crate::OperationReader::sessions_to_hear`].
     pub heard: BTreeMap<SessionId, ClusterTime>,
 }
 

@@ -157,6 +157,13 @@ rules! {
     /// A longer retention does not make deleted audit items count as missing.
     RetentionIsRemembered = 3,
 
+    /// A step that may stop its node waits until the other nodes have shown that they are up.
+    RollCalls = 4,
+    /// An operation may demand that restarted nodes stay well before it takes others.
+    Probation = 4,
+    /// Orders about nodes and operations need a role only for the groups that those nodes serve.
+    TeamOperations = 4,
+
     /// The cluster has a random identity, which snapshots carry.
     ClusterIdentity = 4,
 

@@ -90,7 +90,7 @@ impl<'a> Nodes<'a> {
         (self.agents.doubted()).filter_map(move |node| self.unheard_session(node))
     }
 
-    /// The sessions whose keep-alives the planner needs to know of: [`crate::PlanInput::heard`].
+    /// The sessions of services that count only after more keep-alives.
     pub fn sessions_in_doubt(self) -> impl Iterator<Item = SessionId> {
         self.unheard_sessions().map(|(session, _)| session)
     }

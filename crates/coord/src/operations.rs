@@ -15,9 +15,12 @@ mod handover;
 mod level2;
 mod liveness;
 mod orders;
+mod probation;
 pub(crate) mod progress;
 mod reports;
+mod roll_call;
 mod scheduler;
+pub(crate) mod scope;
 pub(crate) mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +38,7 @@ use crate::context::Context;
 use crate::level::Rule;
 use crate::nodes::agents::AgentStore;
 use crate::operations::progress::{OperationProgress, StepRecord};
+use crate::operations::roll_call::RollCall;
 use crate::operations::steps::{StepMut, Steps};
 use crate::reply::Rejection;
 
@@ -101,6 +105,9 @@ pub struct Step {
     /// What feature level 3 adds. It is stored apart.
     #[serde(skip)]
     pub record: StepRecord,
+    /// Only while it is clearing. Stored with the parts of level 4.
+    #[serde(skip)]
+    roll_call: Option<RollCall>,
 }
 
 impl Step {

@@ -3,6 +3,7 @@
 
 mod basis;
 mod effects;
+mod nodes;
 
 use std::collections::BTreeSet;
 
@@ -15,6 +16,7 @@ use crate::command::{Command, Envelope, RequestKey};
 use crate::groups::GroupStore;
 use crate::level::{Now, Rule};
 use crate::nodes::Nodes;
+use crate::operations::OperationReader;
 use crate::reply::Rejection;
 use crate::shards::ShardStore;
 use crate::shards::command::ShardCommand;
@@ -26,6 +28,7 @@ pub struct Policy<'a> {
     pub(crate) nodes: Nodes<'a>,
     pub(crate) groups: &'a GroupStore,
     pub(crate) shards: &'a ShardStore,
+    pub(crate) operations: OperationReader<'a>,
     pub(crate) now: Now,
 }
 
@@ -71,7 +74,11 @@ impl Policy<'_> {
                         _ => denied(caller, action, Some(&on)),
                     })
                 }
-                None => self.roles.allow(caller, action, Some(on)),
+                None => match self.node_scope(&envelope.command) {
+                    Some(scope) if scope.allows(self.roles, caller, Action::UpdateGroup) => Ok(()),
+                    // The refusal names no prefix, since that may be another team's.
+                    _ => self.roles.allow(caller, action, Some(on)),
+                },
             },
             Needs::Session(session) => self.nodes.allow_session(caller, session),
             Needs::Contend => self.roles.allow(caller, Action::Contend, None),

@@ -130,10 +130,14 @@ impl Replica {
             planning.requested = Some(now);
             planning.seen = Some(self.state.revision());
             let serving = lead.serving.as_ref().expect("it serves");
-            let heard = self.state.nodes().sessions_in_doubt().filter_map(|id| {
-                let at = serving.leases.alive_at(self.state.session(id)?.key)?;
-                Some((id, serving.stamp_at(at)))
-            });
+            let heard = self
+                .state
+                .operation_reader()
+                .sessions_to_hear()
+                .filter_map(|id| {
+                    let at = serving.leases.alive_at(self.state.session(id)?.key)?;
+                    Some((id, serving.stamp_at(at)))
+                });
             out.push(Output::Plan(Box::new(PlanRequest {
                 heard: heard.collect(),
                 term: lead.term,

@@ -45,6 +45,7 @@ mod replicas;
 mod routes;
 mod shards;
 mod status;
+mod team_view;
 pub(crate) mod warnings;
 mod watch;
 

@@ -4,6 +4,7 @@
 //! It runs against a `Cluster`, in ticks. The checks look only at the hosts, and at what the
 //! operator was told and has decided.
 
+mod evidence;
 mod failovers;
 mod host;
 mod operator;
@@ -33,7 +34,7 @@ const REST_MS: u64 = 60_000;
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 21] = [
+pub const EXPECTED: [&str; 25] = [
     LEADER_CHANGES,
     "new leading servers while a step runs",
     "services stopped by steps",
@@ -55,6 +56,10 @@ pub const EXPECTED: [&str; 21] = [
     "hung leaders replaced",
     "failovers without writes",
     "polls that refuse wiped nodes",
+    "steps that begin just after a failure",
+    "services that fail during a handover",
+    "services that crash after their step",
+    "services stopped after a probation",
 ];
 
 /// A caller of the servers.
@@ -78,6 +83,8 @@ struct World {
     /// its service is down, but cannot answer polls then.
     /// Leaders never fail in such a run, so every group must keep one.
     has_sidecars: bool,
+    /// Without health commands, the agents may be programs that offer only once.
+    has_mute_agents: bool,
     /// The answers that the freshest group demands; 1 stands for the default.
     answers_min: usize,
     /// For how long the freshest group has had no leader, while the servers had one.
@@ -114,6 +121,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         has_sessions: signs & 1 != 0,
         has_health: signs & 2 != 0,
         has_sidecars: signs == 3 && random.bool(),
+        has_mute_agents: signs & 2 == 0 && random.bool(),
         answers_min: 1,
         leaderless_ms: 0,
         has_transfer: false,
@@ -248,6 +256,7 @@ impl World {
                     self.check_successor(&committed.before)?;
                     self.fail_announced(&committed);
                     self.follow_order(&committed);
+                    self.follow_steps(&committed.before);
                 }
                 Notice::LeaderChanged if self.hosts.iter().any(Host::runs_a_step) => {
                     self.count("new leading servers while a step runs");

@@ -21,7 +21,7 @@ const TTL_MS: u64 = 1_000;
 const KEEP_ALIVE_MS: u64 = 3 * TICK_MS;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 10] = [
+pub const EXPECTED: [&str; 12] = [
     LEADER_CHANGES,
     "new leading servers while a change waits for approval",
     "names refused",
@@ -30,6 +30,8 @@ pub const EXPECTED: [&str; 10] = [
     "replicas placed",
     "steps on leaders",
     "drains with approval",
+    "drains by a team",
+    "steps of a team",
     "sessions ended with approval",
     "rules removed with approval",
 ];

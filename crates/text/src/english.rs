@@ -390,6 +390,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         Quantity::StageNameSize => "the length of a stage's name in bytes",
         Quantity::Canaries => "the canary steps",
         Quantity::StepDelay => "the delay between steps in ms",
+        Quantity::SettleTime => "the time to settle in ms",
         Quantity::WaitMax => "the longest wait for progress in ms",
         Quantity::WindowDays => "the bits of a window's days",
         Quantity::WindowOpening => "the minute at which a window opens",

@@ -331,6 +331,7 @@ fn quantity(quantity: Quantity) -> &'static str {
         | Quantity::TitleSize
         | Quantity::StageNameSize
         | Quantity::StepDelay
+        | Quantity::SettleTime
         | Quantity::WaitMax
         | Quantity::WindowDays
         | Quantity::WindowOpening

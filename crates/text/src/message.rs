@@ -545,4 +545,5 @@ pub enum Quantity {
     HostLabelsSize,
     TxnAnswerKeys,
     TxnVisits,
+    SettleTime,
 }

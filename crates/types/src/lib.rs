@@ -34,7 +34,10 @@ pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepOrder, StepPlace, StepResult,
 };
-pub use pacing::{MaintenanceWindow, NodeHealth, OperationPacing, StepOutcome, StepReport};
+pub use pacing::{
+    MaintenanceWindow, NodeHealth, OperationPacing, PRIMARY_ROLE, ROLE_LABEL, StepOutcome,
+    StepReport,
+};
 pub use payload::Payload;
 pub use replica::{
     Assignment, DataPosition, Lag, Member, PollAnswer, ReplicaDirective, ReplicaReport,

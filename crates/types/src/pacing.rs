@@ -4,6 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::WallTime;
 
+/// The label by which an agent tells the role of a database that elects its own primary.
+pub const ROLE_LABEL: &str = "role";
+/// The value of [`ROLE_LABEL`] for which a node counts as a leader.
+pub const PRIMARY_ROLE: &str = "primary";
+
 const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
@@ -23,6 +28,11 @@ pub struct OperationPacing {
     pub wait_max_ms: u64,
     /// Refuse the plan unless it has a step on the leader of each group with this prefix.
     pub covers: Option<String>,
+    /// How long the first restarted node must stay well before another is taken, and so must a
+    /// node that fails after its step; 0: do not wait. It needs feature level 4.
+    // The released encoding has no room for it, so commands and snapshots carry it apart.
+    #[serde(skip)]
+    pub settle_ms: u64,
 }
 
 impl Default for OperationPacing {
@@ -34,6 +44,7 @@ impl Default for OperationPacing {
             window: None,
             wait_max_ms: 10 * MINUTE_MS,
             covers: None,
+            settle_ms: 0,
         }
     }
 }

@@ -51,8 +51,8 @@ pub use operation::{
 };
 pub use operation_details::{
     AgentDetail, AgentOrder, AgentOrders, CancelOperation, EndStep, ExcludeNode, ForgetAgent,
-    ListSetAgents, OfferAgent, OperationDetail, OperationDetails, SetAgents, StartPacedOperation,
-    StepDetail,
+    ListNodePrefixes, ListSetAgents, NodePrefixes, OfferAgent, OperationDetail, OperationDetails,
+    SetAgents, StartPacedOperation, StepDetail,
 };
 pub use overload::{GetOverload, LimitRate, OverloadView, PinMode};
 pub use proof::{ListKeys, ProveTenure, SignedProof};
@@ -157,6 +157,7 @@ const NO_MODES: &str = "this server has no modes and rate limits";
 const NO_OPERATIONS: &str = "this server runs no operations";
 const NO_PROOFS: &str = "this server signs no proofs";
 const NO_RECORD: &str = "this server keeps no record";
+const NO_TEAMS: &str = "this server knows no teams of nodes";
 const NO_REPLICAS: &str = "this server has no replica sets";
 const NO_SHARDS: &str = "this server has no shards";
 const TOO_OLD: &str = "this server is older than 0.3.0";

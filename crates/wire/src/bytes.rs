@@ -53,6 +53,8 @@ as_protobuf! {
     ListKeys: request::ListKeys,
     ListOperations: request::ListOperations,
     TakeSteps: request::TakeSteps,
+    ReadRecord: request::ReadRecord,
+    RecordPage: reply::ReadRecord,
 }
 
 /// Skips the shared messages, since a type can implement a trait only once.
@@ -63,6 +65,8 @@ macro_rules! unless_shared {
     (ListKeys: $message:ty) => {};
     (ListOperations: $message:ty) => {};
     (TakeSteps: $message:ty) => {};
+    (ReadRecord: $message:ty) => {};
+    (RecordPage: $message:ty) => {};
     ($plain:ty: $message:ty) => {
         as_protobuf!($plain: $message,);
     };

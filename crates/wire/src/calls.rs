@@ -56,7 +56,8 @@ macro_rules! native_calls {
             ListNodes [Role(View), Read]
             fn list_nodes(Freshness) -> NodeList;
             /// Opens, cordons or drains a node.
-            AdmitNode [Role(AdmitNode), Other]
+            // The role depends on whose node it is, so `apply` checks it.
+            AdmitNode [User, Other]
             fn admit_node(AdmitNode) -> Done;
             /// Ends a node's session.
             RevokeSession [Role(RevokeSession), Other]
@@ -108,14 +109,21 @@ macro_rules! native_calls {
             /// Reads the record of who led what, when and why.
             ReadRecord [Role(View), Read]
             fn read_record(ReadRecord) -> RecordPage { refuse(NO_RECORD) }
+            /// Reads the record, without the changes that the caller's roles do not reach.
+            QueryRecord [Role(View), Read]
+            fn query_record(ReadRecord) -> RecordPage { refuse(NO_TEAMS) }
+            /// The prefixes of the groups that a node may serve, and the caller may view.
+            ListNodePrefixes [Role(View), Read]
+            fn list_node_prefixes(ListNodePrefixes) -> NodePrefixes { refuse(NO_TEAMS) }
             /// Starts an operation.
-            StartOperation [Role(Operate), Other]
+            // For all orders about operations, `apply` checks whose nodes they concern.
+            StartOperation [User, Other]
             fn start_operation(StartOperation) -> OperationStarted { refuse(NO_OPERATIONS) }
             /// Lists operations and agents.
             ListOperations [Role(View), Read]
             fn list_operations(ListOperations) -> OperationList { refuse(NO_OPERATIONS) }
             /// Steers an operation.
-            SteerOperation [Role(Operate), Other]
+            SteerOperation [User, Other]
             fn steer_operation(SteerOperation) -> Done { refuse(NO_OPERATIONS) }
             /// Offers to carry out steps on a node.
             OfferSteps [Role(Contend), Vital]
@@ -185,19 +193,19 @@ macro_rules! native_calls {
             SteerDivergence [Role(Transfer), Other]
             fn steer_divergence(SteerDivergence) -> Done { refuse(NO_DIVERGENCES) }
             /// Starts an operation with pacing.
-            StartPacedOperation [Role(Operate), Other]
+            StartPacedOperation [User, Other]
             fn start_paced_operation(StartPacedOperation) -> OperationStarted { refuse(TOO_OLD) }
             /// Operations with times and output, and all known agents.
             DescribeOperations [Role(View), Read]
             fn describe_operations(ListOperations) -> OperationDetails { refuse(TOO_OLD) }
             /// Ends an operation without undoing it. A second call also stops its running steps.
-            CancelOperation [Role(Operate), Other]
+            CancelOperation [User, Other]
             fn cancel_operation(CancelOperation) -> Done { refuse(TOO_OLD) }
             /// Leaves a node out of an operation, and out of its budget.
-            ExcludeNode [Role(Operate), Other]
+            ExcludeNode [User, Other]
             fn exclude_node(ExcludeNode) -> Done { refuse(TOO_OLD) }
             /// Forgets an agent that is gone, or that its node had a session.
-            ForgetAgent [Role(Operate), Other]
+            ForgetAgent [User, Other]
             fn forget_agent(ForgetAgent) -> Done { refuse(TOO_OLD) }
             /// The agents of a managed database.
             ListSetAgents [Role(View), Read]

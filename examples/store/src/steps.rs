@@ -35,7 +35,10 @@ pub(crate) async fn serve(node: Arc<Node>, session: Session) {
                     .into()
             }
         });
-        orders.await
+        tokio::select! {
+            ended = orders => ended,
+            ended = session.answer_roll_calls(&agent) => ended,
+        }
     };
     if let Err(error) = served.await {
         eprintln!("{}: {error}", node.options.name);

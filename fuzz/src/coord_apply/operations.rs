@@ -36,7 +36,11 @@ impl World {
     fn level3_command(&self, input: &mut Input<'_>) -> OperationCommand {
         let number = OperationNumber(input.below(4));
         match input.below(6) {
-            0 | 1 => OperationCommand::Start(Box::new((plan(input), pacing(input)))),
+            0 | 1 => {
+                let (plan, mut pacing) = (plan(input), pacing(input));
+                pacing.settle_ms = input.pick([0, 0, 1_000, u64::MAX]);
+                OperationCommand::start(plan, pacing)
+            }
             2 => OperationCommand::Cancel(number),
             3 => OperationCommand::Exclude(number, Self::node(input)),
             4 => OperationCommand::Forget(Self::node(input)),

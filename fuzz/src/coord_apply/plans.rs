@@ -14,8 +14,8 @@ impl World {
     pub(super) fn plan(&mut self, input: &mut Input<'_>) {
         let heard = self
             .state
-            .nodes()
-            .sessions_in_doubt()
+            .operation_reader()
+            .sessions_to_hear()
             .map(|it| (it, ClusterTime(input.number(self.now.0))));
         let heard = heard.collect();
         let wall = WallTime(input.number(self.now.0));

@@ -319,9 +319,11 @@ fn check(
     group: &str,
 ) -> anyhow::Result<u8> {
     let mut roles = list.roles.iter().filter(|role| role.user == *user);
-    // Orders about a set of shards take the role only for that set.
+    // Orders about shards and nodes take the role only for their groups.
     let needed = match action {
-        Action::Operate | Action::Drain if !group.is_empty() => Action::UpdateGroup,
+        Action::Operate | Action::Drain | Action::AdmitNode if !group.is_empty() => {
+            Action::UpdateGroup
+        }
         other => other,
     };
     let by = roles.find(|role| role.grant.allows(needed, Some(group)));
@@ -338,7 +340,7 @@ fn check(
     let is_off = (!list.enabled).then_some("access control is off: for now anybody may");
     let is_partial = needed != action && by.is_some_and(|it| !it.prefix.is_empty());
     let scope =
-        is_partial.then_some("only for its shards: nodes and operations take the whole cluster");
+        is_partial.then_some("only for its shards, and for nodes that serve no other groups");
     let allowed = by.is_some();
     context.done_lines(
         &Answer { allowed, by },

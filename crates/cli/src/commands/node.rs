@@ -5,8 +5,9 @@ use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use quorate_client::Client;
+use futures_util::future::try_join_all;
 use quorate_client::api::{GroupState, NodeAdmission, NodeView, Phase};
+use quorate_client::{Client, ErrorKind};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
@@ -192,12 +193,15 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         )
         .await?;
     let what = || format!("drain node `{name}`");
-    let mut watching = Watching::start(&client, "");
-    watching.until_synced().await.with_context(what)?;
-    let mut held: BTreeSet<GroupName> = watching.follower().held_by(&name).into_iter().collect();
-    let unsettled = unsettled_after(&client, &watching, &name).await;
-    held.extend(unsettled.with_context(what)?);
-    let led = held.clone();
+    let mut watches = Vec::new();
+    for prefix in prefixes_to_watch(&client, &name).await? {
+        let mut watching = Watching::start(&client, &prefix);
+        watching.until_synced().await.with_context(what)?;
+        let mut led: BTreeSet<GroupName> = watching.follower().held_by(&name).into_iter().collect();
+        let unsettled = unsettled_after(&client, &watching, &name).await;
+        led.extend(unsettled.with_context(what)?);
+        watches.push((watching, led));
+    }
     let done = client.admit_node(&name, NodeAdmission::Draining).await?;
     if args.no_wait {
         return context.done(
@@ -206,9 +210,11 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         );
     }
     let deadline = Instant::now() + context.timeout();
-    let (moves, left) = follow_drain(&client, &mut watching, &name, &mut held, deadline)
-        .await
-        .with_context(what)?;
+    let follows = (watches.iter_mut())
+        .map(|(watching, led)| follow_drain(&client, watching, &name, led.clone(), deadline));
+    let followed = try_join_all(follows).await.with_context(what)?;
+    let left: usize = followed.iter().map(|(_, left)| left).sum();
+    let moves: Vec<_> = followed.into_iter().flat_map(|(moves, _)| moves).collect();
     let (median, max) = median_and_max(moves.iter().map(|moved| moved.gap).collect());
     if left > 0 {
         let message = format!(
@@ -222,11 +228,11 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         );
         return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
     }
-    let is_vacant = |it: &&GroupName| {
-        let state = watching.follower().get(it);
-        state.is_some_and(|it| it.phase == Phase::Vacant)
-    };
-    if let Some(group) = led.iter().find(is_vacant) {
+    let vacant = watches.iter().find_map(|(watching, led)| {
+        let is_vacant = |state: &GroupState| state.phase == Phase::Vacant;
+        (led.iter()).find(|group| watching.follower().get(group).is_some_and(is_vacant))
+    });
+    if let Some(group) = vacant {
         let message = format!("{}: it leads nothing, but `{group}` has no leader", what());
         let hint =
             format!("see `quorate why {group}`; `quorate node uncordon {name}` lets it lead");
@@ -247,6 +253,19 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         moves,
     };
     context.done(&drained, &sentence)
+}
+
+/// The prefixes of a node's groups, none of which begins with another. A team may watch no others.
+async fn prefixes_to_watch(client: &Client, node: &NodeName) -> anyhow::Result<Vec<String>> {
+    let mut prefixes = match client.list_node_prefixes(node).await {
+        Ok(found) => found.prefixes,
+        Err(error) if *error.kind() == ErrorKind::Denied => return Err(error.into()),
+        // Servers of 0.3.0 lack the call, and any other problem shows in the watch too.
+        Err(_) => vec![String::new()],
+    };
+    prefixes.sort();
+    prefixes.dedup_by(|later, earlier| later.starts_with(earlier.as_str()));
+    Ok(prefixes)
 }
 
 /// The groups without a leader that may return to a node that led them.
@@ -283,7 +302,7 @@ async fn follow_drain(
     client: &Client,
     watching: &mut Watching,
     node: &NodeName,
-    held: &mut BTreeSet<GroupName>,
+    mut held: BTreeSet<GroupName>,
     deadline: Instant,
 ) -> anyhow::Result<(Vec<Move>, usize)> {
     let mut moves = Vec::new();

@@ -21,6 +21,7 @@ mod lock_sdk;
 mod proof;
 mod released;
 mod shards;
+mod team_nodes;
 mod teams;
 mod text;
 mod tls;

@@ -49,7 +49,7 @@ impl Teams {
         run(&mut self.command(user, words))
     }
 
-    fn spawn(&self, user: &str, words: &str) -> Process {
+    pub(crate) fn spawn(&self, user: &str, words: &str) -> Process {
         Process::spawn(self.command(user, words).stdout(Stdio::null()))
     }
 

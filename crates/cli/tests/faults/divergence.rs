@@ -453,7 +453,14 @@ fn no_operation_restarts_the_only_copy_of_a_tail_and_its_loss_stays_open() {
     let (old, _) = diverge(&mut set, &format!("set big {}", "x".repeat(2 << 20)));
     set.spawn_agent(old);
     wait_state(&set, "1", "unsaved");
-    let rolling = ["op", "run", "rolling", "restart", "--on", "service=db"];
+    let rolling = [
+        "op",
+        "run",
+        "rolling",
+        "restart",
+        "--on=service=db",
+        "--settle=0s",
+    ];
     set.cluster.run(&rolling).ok();
     let shown = || set.cluster.run(&["op", "show", "1"]).ok();
     eventually("the step waits", || {
@@ -503,7 +510,14 @@ fn a_restart_that_waits_for_a_returning_node_runs_only_once_its_tail_is_saved() 
     let fill =
         "eval \"for i = 1, 400 do redis.call('set', i, string.rep('x', 999)) end\" 0; set last 1";
     let (old, _) = diverge(&mut set, fill);
-    let rolling = ["op", "run", "rolling", "restart", "--on", "service=db"];
+    let rolling = [
+        "op",
+        "run",
+        "rolling",
+        "restart",
+        "--on=service=db",
+        "--settle=0s",
+    ];
     set.cluster.run(&rolling).ok();
     set.spawn_agent(old);
     set.cluster.run(&["op", "watch", "1"]).ok();

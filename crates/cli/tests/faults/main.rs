@@ -28,6 +28,7 @@ mod lock;
 mod members;
 mod nodes;
 mod op;
+mod op_safeguards;
 mod recover;
 mod redis;
 mod redis_access;

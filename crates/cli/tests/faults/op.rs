@@ -91,7 +91,10 @@ fn a_rolling_restart_goes_on_whatever_dies_and_never_takes_two_nodes_at_once() {
         "[commands.restart]\nrun = ['sh', '-c', 'echo begin $QUORATE_NODE >> LOG; sleep 0.5; echo end $QUORATE_NODE >> LOG']\n\
          done = ['sh', '-c', 'grep -q \"end $QUORATE_NODE\" LOG']\n",
     );
-    let said = store.cluster.run(&["op", "run", "rolling", "restart"]).ok();
+    let said = store
+        .cluster
+        .run(&["op", "run", "rolling", "--settle", "0s", "restart"])
+        .ok();
     assert!(said.contains("operation 1 has 3 steps"), "{said}");
     let first = eventually("the first step runs", || store.log().first().cloned());
     let at = NODES.iter().position(|name| first.ends_with(name)).unwrap();
@@ -221,9 +224,14 @@ fn a_node_whose_agent_is_away_is_planned_and_counted_until_it_is_excluded() {
             .contains("1 agent is missing"))
         .then_some(())
     });
-    let started = store
-        .cluster
-        .run(&["op", "run", "rolling", "--wait-max", "1s", "restart"]);
+    let started = store.cluster.run(&[
+        "op",
+        "run",
+        "rolling",
+        "--wait-max=1s",
+        "--settle=0s",
+        "restart",
+    ]);
     assert!(started.err.contains("unavailable: n3"), "{started:?}");
     store.reaches(1, "paused");
     assert_eq!(store.log(), [""; 0]);

@@ -166,6 +166,7 @@ fn rolling_restart_keeps_data_that_is_only_in_memory() {
             "--on",
             "service=db",
             "--leaders-last",
+            "--settle=0s",
         ])
         .ok();
     let mut order = Vec::new();

@@ -15,6 +15,7 @@ mod kv_leases;
 mod late_attempts;
 mod many_groups;
 mod memory;
+mod op_mongodb;
 mod op_redis;
 mod overload;
 mod queues;

@@ -271,7 +271,7 @@ impl Trial {
             "restart"
         };
         let started = self.ask(&format!(
-            "op run rolling --no-drain --max-unavailable {budget} {on} {command}"
+            "op run rolling --no-drain --settle 0s --max-unavailable {budget} {on} {command}"
         ));
         let number = started["number"].as_u64().unwrap();
         self.budgets.insert(number, budget);

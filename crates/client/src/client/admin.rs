@@ -538,6 +538,32 @@ impl Client {
             .await
     }
 
+    /// Like [`read_record`](Self::read_record), also with a role for only some groups. The items
+    /// then lack the changes of other teams, and the page has no checkpoint.
+    ///
+    /// # Errors
+    /// `Denied`: `about` is another team's. `Retry`: no server answered in time.
+    pub async fn query_record(
+        &self,
+        from: u64,
+        items_max: u32,
+        about: Option<&Subject>,
+    ) -> Result<RecordPage, Error> {
+        let request = ReadRecord {
+            freshness: Freshness::default(),
+            from,
+            items_max,
+            about: about.cloned(),
+        };
+        let queried = self.read("read the audit log", ApiClient::query_record, request);
+        match queried.await {
+            Err(error) if super::operations::may_be_too_new(&error) => {
+                self.read_record(from, items_max, about).await
+            }
+            queried => queried,
+        }
+    }
+
     /// Proves that an item is in the record, or that the record continues an earlier one.
     ///
     /// # Errors

@@ -7,8 +7,8 @@ use quorate_types::{
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
     AgentOrder, AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode,
-    ForgetAgent, Freshness, ListOperations, ListSetAgents, OfferAgent, OperationDetails,
-    OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
+    ForgetAgent, Freshness, ListNodePrefixes, ListOperations, ListSetAgents, NodePrefixes,
+    OfferAgent, OperationDetails, OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
 };
 
 use super::Client;
@@ -23,7 +23,7 @@ pub(crate) fn may_be_too_new(error: &Error) -> bool {
 }
 
 impl Client {
-    /// Starts an operation with pacing. It needs feature level 3.
+    /// Starts an operation with pacing. It needs feature level 3, and `settle_ms` level 4.
     ///
     /// # Errors
     /// `Invalid`: the plan or the pacing is out of bounds. `Denied`: the caller may not, or needs
@@ -104,6 +104,17 @@ impl Client {
     pub async fn list_set_agents(&self, set: &GroupName) -> Result<SetAgents, Error> {
         let (what, request) = ("list the agents of a set", ListSetAgents::new(set.clone()));
         self.read(what, ApiClient::list_set_agents, request).await
+    }
+
+    /// The prefixes of the groups that a node may serve, as far as the caller may view them.
+    ///
+    /// # Errors
+    /// `Denied`: the node is another team's. `Invalid`: the server is older than 0.4.0.
+    pub async fn list_node_prefixes(&self, node: &NodeName) -> Result<NodePrefixes, Error> {
+        let what = format!("list the prefixes of node {node:?}");
+        let request = ListNodePrefixes::new(node.clone());
+        self.read(&what, ApiClient::list_node_prefixes, request)
+            .await
     }
 
     pub(crate) async fn offer_agent(

@@ -1,12 +1,14 @@
 //! The commands and the snapshot of feature level 4.
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
-use quorate_coord::{Command, ShardCommand, State};
-use quorate_types::{ClusterIdentity, FeatureLevel, GroupName, Lag, ReplicaReport, ShardKey};
+use quorate_coord::{Command, OperationCommand, ShardCommand, State};
+use quorate_types::{
+    ClusterIdentity, FeatureLevel, GroupName, Lag, OperationPacing, ReplicaReport, ShardKey,
+};
 
 use crate::level3::{self, apply};
 use crate::values::{meta, node};
-use crate::{golden, hex};
+use crate::{golden, hex, level2};
 
 const RAISE: Command = Command::RaiseFeatureLevel {
     level: FeatureLevel(4),
@@ -17,7 +19,12 @@ const IDENTIFY: Command = Command::Identify {
 };
 
 pub(crate) fn commands() -> Vec<Command> {
-    vec![RAISE, IDENTIFY, report_lag(&level3::state())]
+    vec![
+        RAISE,
+        IDENTIFY,
+        report_lag(&level3::state()),
+        start_settling(),
+    ]
 }
 
 /// The leader of the replica set in the state of level 3 says that it is cut off.
@@ -34,6 +41,12 @@ fn report_lag(state: &State) -> Command {
     Command::Shards(ShardCommand::Report { session, reports })
 }
 
+fn start_settling() -> Command {
+    let mut pacing = OperationPacing::default();
+    pacing.settle_ms = 30_000;
+    Command::Operations(OperationCommand::start(level2::plan(), pacing))
+}
+
 /// The state of level 3, with a value in each part that level 4 adds.
 fn state() -> State {
     let mut state = level3::state();
@@ -41,6 +54,7 @@ fn state() -> State {
     apply(&mut state, IDENTIFY).unwrap();
     let lag = report_lag(&state);
     apply(&mut state, lag).unwrap();
+    apply(&mut state, start_settling()).unwrap();
     state
 }
 

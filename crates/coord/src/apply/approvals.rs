@@ -121,7 +121,7 @@ impl State {
                 waiting.rule = self.policy().current_rule(&waiting);
                 if let AskedChange::Command(command) = &waiting.change {
                     // A node that is to be drained may have begun to host another team's set.
-                    waiting.on = self.policy().shard_scope(command).unwrap_or(waiting.on);
+                    waiting.on = self.policy().approval_scope(command).unwrap_or(waiting.on);
                 }
                 self.policy().may_approve(caller, &waiting)?;
                 waiting.approved_by.insert(caller.clone());

@@ -55,6 +55,11 @@ fn of_operation(command: &Command) -> Option<[Vec<Field>; 2]> {
     match command {
         Command::StartOperation { plan } => Some(of_plan(plan, &OperationPacing::default())),
         Command::Operations(OperationCommand::Start(start)) => Some(of_plan(&start.0, &start.1)),
+        Command::Operations(OperationCommand::StartSettling(start, settle_ms)) => {
+            let [mut commands, places] = of_plan(&start.0, &start.1);
+            commands.insert(0, Field::new("settle_ms", settle_ms));
+            Some([commands, places])
+        }
         _ => None,
     }
 }

@@ -30,7 +30,7 @@ pub struct KnownAgent {
     pub commands: Arc<BTreeSet<String>>,
     /// The last result of its health command.
     pub health: NodeHealth,
-    /// The start of the service that this result is about.
+    /// The check began after this revision: the start of the service, or a roll call.
     pub(crate) service_start: Revision,
     /// The number of its session's last offer.
     pub(crate) offer_seq: u64,

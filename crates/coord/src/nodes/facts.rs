@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 
 use quorate_types::{GroupName, NodeHealth, NodeName, OperationNumber};
 
+use crate::level::Rule;
 use crate::nodes::Nodes;
 
 /// How fit a node is to lead. The worst comes first.
@@ -75,8 +76,13 @@ impl<'a> Nodes<'a> {
         let known = self.agents.known_on(name);
         let passes_health = known.is_some_and(|known| {
             let started = self.sessions.service_start(name);
+            // Roll calls have agents check again, at later revisions.
+            let is_current = |started| match self.roles.now.has(Rule::RollCalls) {
+                true => started <= known.service_start,
+                false => started == known.service_start,
+            };
             known.health == NodeHealth::Passing
-                && started.is_none_or(|started| started == known.service_start)
+                && started.is_none_or(is_current)
                 && self.agents.present_on(name).is_some()
         });
         let doubt = self.agents.doubt_of(name);

@@ -87,6 +87,36 @@ impl<'a> Nodes<'a> {
             .or_else(|| self.roles.owner_of(&Name::Agent(node.clone())))
     }
 
+    /// The prefixes that a user's nodes serve. A node of no known team concerns the whole cluster.
+    fn prefixes_of(&self, user: Option<&Principal>) -> Vec<&'a str> {
+        let prefixes = user.map(|user| self.roles.served_prefixes(user));
+        (prefixes.filter(|all| !all.is_empty())).unwrap_or_else(|| vec![""])
+    }
+
+    /// The prefixes of the groups that a node's drain may affect.
+    #[must_use]
+    pub fn drain_scope(&self, node: &NodeName) -> Vec<&'a str> {
+        self.prefixes_of(self.user_of_node(node).or_else(|| self.user_of_agent(node)))
+    }
+
+    /// The prefixes of the groups that a command on a node may affect. Those of its agent count
+    /// too, or a team could reach any agent of a wider user by opening a session in its name.
+    pub(crate) fn command_scope(&self, node: &NodeName) -> Vec<&'a str> {
+        let mut prefixes = self.drain_scope(node);
+        if let Some(agent) = self.user_of_agent(node) {
+            prefixes.extend(self.prefixes_of(Some(agent)));
+        }
+        prefixes
+    }
+
+    /// Whether a node serves any prefix that a caller may view. Then the caller may see the node's
+    /// agent, and its items in the audit log.
+    #[must_use]
+    pub fn is_visible_to(&self, caller: &Principal, node: &NodeName) -> bool {
+        let mut prefixes = self.drain_scope(node).into_iter();
+        prefixes.any(|on| self.roles.allow(caller, Action::View, Some(on)).is_ok())
+    }
+
     /// Whether a node's agent has the role for the groups with this prefix.
     #[must_use]
     pub fn may_agent_serve(&self, node: &NodeName, on: &str) -> bool {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::operations::budget::{DisruptionBudget, Gate};
+use crate::operations::roll_call::Purpose;
 use crate::operations::{Operation, OperationReader, OperationWriter, StepPhase};
 
 /// The time that an agent gives a command between SIGTERM and SIGKILL.
@@ -32,7 +33,7 @@ pub struct OperationAction {
 pub enum OperationActionKind {
     /// Takes a waiting step's node, and has it hand over what it must.
     Begin(u32),
-    /// Asks again for the handover that a step needs.
+    /// Asks for what a clearing step needs next: a handover, or a roll call.
     HandOver(u32),
     /// Gives the order to the agent, once the node has handed over.
     Order(u32),
@@ -123,6 +124,24 @@ impl Operation {
 }
 
 impl OperationReader<'_> {
+    /// Whether a clearing step's node has handed over, and cannot lead again.
+    fn has_cleared_node(&self, operation: &Operation, at: usize) -> bool {
+        let (planned, node) = (operation.planned_at(at), operation.steps[at].node.as_ref());
+        node.is_some_and(|node| self.has_handed_over(&planned.after, node))
+            && !self.lacks_drain(operation, at)
+    }
+
+    /// Whether a step has a roll call for this purpose, and enough nodes have answered it.
+    fn has_answers(&self, number: OperationNumber, at: usize, purpose: Purpose) -> bool {
+        let operation = &self.operations.by_number[&number];
+        let step = &operation.steps[at];
+        let call = (step.roll_call.as_ref()).filter(|_| step.calls_roll_for(purpose));
+        call.is_some_and(|call| {
+            let mut budget = DisruptionBudget::after_roll_call(*self, number, call);
+            budget.admit(operation.planned_at(at)).is_ok()
+        })
+    }
+
     /// Whether the node of a step that was reported as done serves again.
     fn is_back(&self, operation: &Operation, at: usize) -> bool {
         let step = &operation.steps[at];
@@ -148,7 +167,8 @@ impl OperationWriter<'_> {
         use OperationActionKind as Kind;
         if let Kind::Heard(session, at) = action.kind {
             // No progress: a service that keeps crashing must not renew a deadline.
-            let is_taken = self.note_heard(cx, session, at);
+            let has_answered = self.answer_by_keep_alive(session, at);
+            let is_taken = self.note_heard(cx, session, at) || has_answered;
             cx.changed |= is_taken;
             return is_taken;
         }
@@ -169,7 +189,7 @@ impl OperationWriter<'_> {
             Kind::HandOver(at) => {
                 // Asking again is no progress: the deadline runs on.
                 let is_taken =
-                    is(at, StepPhase::Clearing) && self.ask_again(cx, number, at as usize);
+                    is(at, StepPhase::Clearing) && self.ask_next(cx, number, at as usize);
                 if is_taken {
                     self.touch_operations(cx);
                 }
@@ -267,11 +287,46 @@ impl OperationWriter<'_> {
         (step.node, step.label) = (Some(node.clone()), label);
         step.record.began = step.record.began.or(wall);
         drop(step);
+        let needs_roll_call = self.reader().needs_roll_call(planned);
+        if needs_roll_call && !self.reader().has_handed_over(&planned.after, &node) {
+            // The successor may be one of the dead.
+            self.call_roll(number, at, Purpose::HandOver, true);
+            return true;
+        }
         self.take_leadership(cx, number, at, &node);
         // The next action of the same plan must see that this node cannot lead.
         self.update_bars(cx);
-        if self.reader().has_handed_over(&planned.after, &node) {
+        if needs_roll_call {
+            self.call_roll(number, at, Purpose::Order, true);
+        } else if self.reader().has_handed_over(&planned.after, &node) {
             self.give_order(number, at);
+        }
+        true
+    }
+
+    /// Takes a clearing step from its first roll call to its handover, and on to the second.
+    fn ask_next(&mut self, cx: &mut Context<'_>, number: OperationNumber, at: usize) -> bool {
+        let (reader, operation) = (self.reader(), &self.operations.by_number[&number]);
+        let (planned, step) = (operation.planned_at(at), &operation.steps[at]);
+        let is_asked = reader.needs_roll_call(planned) && operation.paused.is_none();
+        let Some(node) = step.node.clone().filter(|_| is_asked) else {
+            return self.ask_again(cx, number, at);
+        };
+        if step.calls_roll_for(Purpose::HandOver) {
+            let has_answers = reader.has_answers(number, at, Purpose::HandOver);
+            if has_answers {
+                self.step_mut(number, at).roll_call = None;
+                self.take_leadership(cx, number, at, &node);
+            }
+            return has_answers;
+        }
+        let is_ready = reader.has_cleared_node(operation, at)
+            && (DisruptionBudget::new(reader, number, Gate::Order).admit(planned)).is_ok();
+        match (is_ready, step.roll_call.is_some()) {
+            (true, false) => self.call_roll(number, at, Purpose::Order, false),
+            // The answers would be old by the time that the step can go on.
+            (false, true) => self.step_mut(number, at).roll_call = None,
+            _ => return self.ask_again(cx, number, at),
         }
         true
     }
@@ -296,20 +351,25 @@ impl OperationWriter<'_> {
         let Some(node) = &operation.steps[at].node else {
             return false;
         };
-        let is_clear = self.reader().has_handed_over(&planned.after, node)
-            && !self.reader().lacks_drain(operation, at);
+        let is_undrained = operation.steps[at].calls_roll_for(Purpose::HandOver);
+        let is_clear = self.reader().has_cleared_node(operation, at);
         // A paused operation must not go on with handovers that fail.
-        if !is_clear && operation.paused.is_none() {
+        if !is_clear && !is_undrained && operation.paused.is_none() {
             return false;
         }
         let mut budget = DisruptionBudget::new(self.reader(), number, Gate::Order);
         if operation.paused.is_none() && budget.admit(planned).ok() == Some(node) {
-            self.give_order(number, at);
-            return true;
+            let has_evidence = !self.reader().needs_roll_call(planned)
+                || self.reader().has_answers(number, at, Purpose::Order);
+            if has_evidence {
+                self.give_order(number, at);
+            }
+            return has_evidence;
         }
         // Followers are often unhealthy for a while after a handover. Taking it back would cause
         // another.
-        if operation.paused.is_none() && budget.awaits_only_health(node) {
+        let is_early = (operation.steps[at].roll_call.as_ref()).is_some_and(|call| call.is_first);
+        if operation.paused.is_none() && !is_early && budget.awaits_only_health(node) {
             return false;
         }
         // A node that has to wait is more useful if it may lead.
@@ -354,6 +414,7 @@ impl OperationWriter<'_> {
         if !self.reader().is_back(operation, at) {
             return false;
         }
+        self.begin_probation(number, at);
         let now = self.now.time;
         let operation = self.running_mut(number);
         operation.progress.finished_at = Some(now);

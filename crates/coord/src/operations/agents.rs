@@ -32,6 +32,7 @@ impl OperationWriter<'_> {
     /// Wakes the agent of a node that has opened a session, so that it checks the node's health.
     pub(crate) fn note_service_start(&mut self, cx: &mut Context<'_>, node: &NodeName) {
         if self.operations.agents.knows(node) {
+            self.renew_probation(node);
             self.touch_operations(cx);
         }
     }
@@ -71,10 +72,16 @@ impl OperationWriter<'_> {
                 (&known.health, known.service_start, known.offer_seq)
                     != (&health, service_start, seq)
             });
+        let fails = |health: &NodeHealth| matches!(health, NodeHealth::Failing(_));
+        let is_unsteady =
+            before.is_none() || fails(&health) || known.is_some_and(|known| fails(&known.health));
+        // Waking all agents for each answer to a roll call would take quadratic time.
+        let is_only_answer = self.now.has(Rule::RollCalls)
+            && before == Some(&agent)
+            && known.is_some_and(|known| known.health == health);
+        cx.changed |= self.answer_by_offer(session.id, service_start);
         if is_news {
-            if self.nodes().facts(node).condition < Condition::Well
-                && !matches!(health, NodeHealth::Failing(_))
-            {
+            if self.nodes().facts(node).condition < Condition::Well && !fails(&health) {
                 self.group_writer().reconsider_node(cx, node);
             }
             // A session works on one node.
@@ -84,7 +91,14 @@ impl OperationWriter<'_> {
                     .remember(node, &agent, (health, service_start), seq);
             }
             self.agents_mut().add(node, agent);
-            self.touch_operations(cx);
+            if is_unsteady {
+                self.renew_probation(node);
+            }
+            if is_only_answer {
+                cx.changed = true;
+            } else {
+                self.touch_operations(cx);
+            }
         }
         Ok(true)
     }
@@ -103,13 +117,15 @@ impl OperationWriter<'_> {
 
     /// A session has ended. It may have been an agent's, a node's, or both.
     pub(crate) fn note_session_end(&mut self, cx: &mut Context<'_>, session: &Session) {
-        if self.remove_agent(session.key.id).is_some() {
+        if let Some(node) = self.remove_agent(session.key.id) {
+            self.renew_probation(&node);
             self.touch_operations(cx);
         }
         let node = session.node.as_ref();
         if let Some(node) = node.filter(|node| self.operations.agents.knows(node)) {
             self.agents_mut().expect_session(node, true);
             self.note_service_stopped(node, session.ttl_ms);
+            self.renew_probation(node);
         }
     }
 

@@ -6,14 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
-    Cause, GroupName, NodeName, OperationNumber, OperationStep, Phase, StepCondition, StepPlace,
-    TailState,
+    Cause, ClusterTime, GroupName, NodeName, OperationNumber, OperationStep, Phase, StepCondition,
+    StepPlace, TailState,
 };
 
 use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Group, PastTenure};
 use crate::nodes::Outage;
 use crate::nodes::facts::{Condition, NodeFacts};
+use crate::operations::roll_call::RollCall;
 use crate::operations::{Operation, OperationReader, OperationStore, StepPhase};
 
 /// Nodes with the same value of this label count against each other's operations.
@@ -25,6 +26,8 @@ pub(super) enum Obstacle<'a> {
     NoLeader(&'a GroupName),
     NoAgent(&'a NodeName),
     ForeignAgent(&'a NodeName),
+    /// The node serves groups beyond those of the team that started the operation.
+    OutOfScope(&'a NodeName),
     UnknownCommand(&'a NodeName, &'a str),
     NodeBusy(&'a NodeName, OperationNumber),
     /// The node has the only copy of this divergence's writes, in memory.
@@ -33,6 +36,8 @@ pub(super) enum Obstacle<'a> {
     Exhausted(&'a NodeName),
     /// The same, among the nodes with this label and value.
     LabelExhausted(&'a str, Option<&'a str>),
+    /// This restarted node has to stay well, at least until then.
+    Probation(&'a NodeName, ClusterTime),
     /// This operation runs a step, and its limits would be exceeded.
     OtherBudget(OperationNumber),
     /// Without the node, too few others could lead a group.
@@ -57,6 +62,8 @@ pub(super) enum Unavailable<'a> {
     Down(Outage<'a>),
     /// Its service has a session, which may be that of a dead process.
     Unheard,
+    /// It has not answered the step's roll call.
+    Silent,
 }
 
 /// The moment at which the budget is checked.
@@ -74,8 +81,10 @@ struct Claims<'a> {
     /// Nodes on which a step is under way.
     busy: BTreeMap<&'a NodeName, OperationNumber>,
     unsettled: BTreeMap<&'a NodeName, OperationNumber>,
-    /// Nodes that a step may have taken down. Their sessions may be dead.
+    /// Nodes that a step may have taken down, or that are silent. Their sessions may be dead.
     disrupted: BTreeSet<&'a NodeName>,
+    /// Nodes that have not answered the roll call of the step in question.
+    silent: BTreeSet<&'a NodeName>,
     /// Operations whose agents may take a node down at any moment.
     commanding: BTreeSet<OperationNumber>,
 }
@@ -138,6 +147,7 @@ impl<'a> Account<'a> {
                 _ => match reader.nodes().outage_of(node) {
                     Some(outage) => Unavailable::Down(outage),
                     None if reader.nodes().is_unheard(node) => Unavailable::Unheard,
+                    None if claims.silent.contains(node) => Unavailable::Silent,
                     None => return None,
                 },
             };
@@ -197,13 +207,34 @@ pub(super) struct DisruptionBudget<'a> {
     absent: Vec<&'a NodeName>,
     /// Nodes with an unsaved divergence, and its id.
     unsaved: BTreeMap<&'a NodeName, u64>,
+    /// The nodes on probation, with its earliest end.
+    probations: Vec<(&'a NodeName, ClusterTime)>,
     /// Results of `strands`, which visits all groups of a node. The borrowed state cannot change.
     stranded: BTreeMap<(&'a NodeName, Needs), Option<Obstacle<'a>>>,
 }
 
 impl<'a> DisruptionBudget<'a> {
     pub(super) fn new(reader: OperationReader<'a>, number: OperationNumber, gate: Gate) -> Self {
-        let claims = Claims::new(reader, gate);
+        Self::with_claims(reader, number, Claims::new(reader, gate))
+    }
+
+    /// The budget for a clearing step, which also counts the nodes that have not answered it.
+    pub(super) fn after_roll_call(
+        reader: OperationReader<'a>,
+        number: OperationNumber,
+        call: &'a RollCall,
+    ) -> Self {
+        let mut claims = Claims::new(reader, Gate::Order);
+        claims.silent.extend(reader.silent_nodes(call));
+        claims.disrupted.extend(&claims.silent);
+        Self::with_claims(reader, number, claims)
+    }
+
+    fn with_claims(
+        reader: OperationReader<'a>,
+        number: OperationNumber,
+        claims: Claims<'a>,
+    ) -> Self {
         let others = claims.commanding.iter().filter(|other| **other != number);
         let absent = (reader.operations.agents.known()).filter(|(node, known)| {
             known.expects_session && reader.sessions.session_of(node).is_none()
@@ -222,8 +253,22 @@ impl<'a> DisruptionBudget<'a> {
                 .filter(|divergence| divergence.tail.state == TailState::Unsaved)
                 .map(|divergence| (&divergence.tail.node, divergence.id))
                 .collect(),
+            probations: (reader.on_probation(&reader.operations.by_number[&number])).collect(),
             stranded: BTreeMap::new(),
         }
+    }
+
+    /// The nodes that it counts.
+    pub(super) fn into_counted(self) -> BTreeSet<&'a NodeName> {
+        self.own.counted
+    }
+
+    /// The probation that a node's restart has to wait for. A node that a step may have left down
+    /// does not wait.
+    fn probation_before(&self, node: &NodeName) -> Option<(&'a NodeName, ClusterTime)> {
+        let others = self.probations.iter().filter(|(other, _)| *other != node);
+        let last = others.max_by_key(|(_, until)| *until).copied();
+        last.filter(|_| !self.claims.unsettled.contains_key(node))
     }
 
     pub(super) fn unavailable(&self) -> &BTreeMap<&'a NodeName, Unavailable<'a>> {
@@ -237,7 +282,8 @@ impl<'a> DisruptionBudget<'a> {
         busy.count() >= self.own.operation.plan.limits.at_once as usize
     }
 
-    /// Whether only failing health commands of others keep a node, and no group needs it meanwhile.
+    /// Whether only failing health commands of others keep a node, or the probation that follows
+    /// them, and no group needs it meanwhile.
     pub(super) fn awaits_only_health(&self, node: &'a NodeName) -> bool {
         let unavailable = self.own.unavailable.iter();
         let mut others = unavailable.filter(|(other, _)| **other != node);
@@ -245,7 +291,7 @@ impl<'a> DisruptionBudget<'a> {
             others: true,
             deposes: false,
         };
-        self.own.allow(node).is_err()
+        (self.own.allow(node).is_err() || self.probation_before(node).is_some())
             && others.all(|(_, why)| matches!(why, Unavailable::Down(Outage::Unhealthy(_))))
             && strands(self.reader, node, needs, &self.claims.disrupted).is_none()
     }
@@ -262,6 +308,9 @@ impl<'a> DisruptionBudget<'a> {
         if !reader.nodes().may_take_step(agent.session, node, planned) {
             return Err(Obstacle::ForeignAgent(node));
         }
+        if !reader.is_in_scope(self.own.operation, node) {
+            return Err(Obstacle::OutOfScope(node));
+        }
         if !agent.commands.contains(&planned.run) {
             return Err(Obstacle::UnknownCommand(node, &planned.run));
         }
@@ -272,6 +321,9 @@ impl<'a> DisruptionBudget<'a> {
             return Err(Obstacle::UnsavedTail(node, *id));
         }
         self.own.allow(node)?;
+        if let Some((other, until)) = self.probation_before(node).filter(|_| may_restart(planned)) {
+            return Err(Obstacle::Probation(other, until));
+        }
         let objects =
             |account: &Account<'a>| account.counted.contains(node) && account.allow(node).is_err();
         if let Some((other, _)) = self.others.iter().find(|(_, account)| objects(account)) {

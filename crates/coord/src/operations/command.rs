@@ -61,6 +61,8 @@ pub enum OperationCommand {
         /// How it ended.
         report: Box<StepReport>,
     },
+    /// Starts an operation whose pacing has this `settle_ms`, which its own encoding leaves out.
+    StartSettling(Box<(OperationPlan, OperationPacing)>, u64),
 }
 
 /// The nodes and groups that a plan names, for the audit log.
@@ -102,15 +104,18 @@ impl Subcommand for OperationCommand {
             | Self::Forget(_)
             | Self::Offer { .. }
             | Self::EndStep { .. } => Rule::Planners.level(),
+            Self::StartSettling(..) => Rule::Probation.level(),
         }
     }
 
     fn needs(&self) -> Needs<'_> {
         match self {
             Self::Planned(_) => Needs::Nothing,
-            Self::Start(_) | Self::Cancel(_) | Self::Exclude(..) | Self::Forget(_) => {
-                Needs::Right(Action::Operate, "")
-            }
+            Self::Start(_)
+            | Self::StartSettling(..)
+            | Self::Cancel(_)
+            | Self::Exclude(..)
+            | Self::Forget(_) => Needs::Right(Action::Operate, ""),
             Self::Offer { session, .. } | Self::EndStep { session, .. } => Needs::Session(*session),
         }
     }
@@ -119,7 +124,7 @@ impl Subcommand for OperationCommand {
         let about = |node: &NodeName| vec![Subject::Node(node.clone())];
         match self {
             Self::Planned(_) | Self::Offer { .. } | Self::EndStep { .. } => None,
-            Self::Start(start) => {
+            Self::Start(start) | Self::StartSettling(start, _) => {
                 let (title, steps) = (start.0.title.clone(), start.0.steps().count());
                 let what = Message::StartOperation { title, steps };
                 Some((what, subjects_of(&start.0)))
@@ -139,7 +144,7 @@ impl Subcommand for OperationCommand {
     fn size_bytes(&self) -> usize {
         match self {
             Self::Planned(actions) => actions.iter().map(OperationAction::size_bytes).sum(),
-            Self::Start(start) => {
+            Self::Start(start) | Self::StartSettling(start, _) => {
                 plan_bytes(&start.0) + start.1.covers.as_ref().map_or(0, String::len)
             }
             Self::Cancel(_) => 0,
@@ -170,11 +175,28 @@ impl Subcommand for OperationCommand {
 }
 
 impl OperationCommand {
+    /// The command that starts an operation, of the lowest feature level that has its pacing.
+    #[must_use]
+    pub fn start(plan: OperationPlan, mut pacing: OperationPacing) -> Self {
+        match std::mem::take(&mut pacing.settle_ms) {
+            0 => Self::Start(Box::new((plan, pacing))),
+            settle_ms => Self::StartSettling(Box::new((plan, pacing)), settle_ms),
+        }
+    }
+
+    /// Of the operation that it starts. Only this value reaches all servers.
+    pub(crate) fn settle_ms(&self) -> u64 {
+        match self {
+            Self::StartSettling(_, settle_ms) => *settle_ms,
+            _ => 0,
+        }
+    }
+
     /// Roughly how many steps and groups it reads or changes.
     pub(crate) fn effort(&self, reader: OperationReader<'_>) -> usize {
         match self {
             Self::Planned(actions) => actions.iter().map(|action| action.effort(reader)).sum(),
-            Self::Start(start) => start.0.steps().count(),
+            Self::Start(start) | Self::StartSettling(start, _) => start.0.steps().count(),
             Self::Cancel(number) | Self::Exclude(number, _) => {
                 reader.operations.steering_effort(*number)
             }
@@ -196,7 +218,11 @@ impl OperationCommand {
                     .filter(|action| writer.apply_operation_action(cx, action));
                 moving(taken.count())
             }
-            Self::Start(start) => writer.start_operation(cx, envelope, &start.0, &start.1),
+            Self::Start(start) | Self::StartSettling(start, _) => {
+                let mut pacing = start.1.clone();
+                pacing.settle_ms = self.settle_ms();
+                writer.start_operation(cx, envelope, &start.0, &pacing)
+            }
             Self::Cancel(number) => writer.cancel_operation(cx, *number),
             Self::Exclude(number, node) => writer.exclude_node(cx, *number, node),
             Self::Forget(node) => writer.forget_agent(cx, node),

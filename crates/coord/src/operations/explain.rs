@@ -1,11 +1,14 @@
 //! Tells people what steps wait for. Nothing here is stored.
 
+use std::collections::BTreeSet;
+
 use quorate_types::{ClusterTime, NodeName, OperationNumber, WallTime};
 
 use super::budget::Obstacle;
 use crate::nodes::Outage;
 use crate::operations::budget::{DisruptionBudget, Gate, Unavailable};
 use crate::operations::reports::INTERRUPTIONS_MAX;
+use crate::operations::roll_call::Purpose;
 use crate::operations::scheduler::Hold;
 use crate::operations::{OperationReader, Step, StepPhase};
 use crate::reply::excerpt;
@@ -26,12 +29,15 @@ impl OperationReader<'_> {
         let (stage, _) = operation.current_stage();
         let steps = operation.plan.steps().zip(&operation.steps).enumerate();
         let waits = steps.map(|(at, (planned, step))| match step.phase {
+            StepPhase::Clearing if step.roll_call.is_some() => {
+                Some(self.explain_roll_call(step))
+            }
             StepPhase::Clearing => {
                 let budget = order_budget.get_or_insert_with(|| DisruptionBudget::new(*self, number, Gate::Order));
                 let is_done = |node| self.has_handed_over(&planned.after, node);
                 Some(match budget.admit(planned) {
-                    Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget),
-                    Err(it @ Obstacle::PollWouldBlock(_)) => explain_obstacle(it, budget),
+                    Err(it) if step.node.as_ref().is_some_and(is_done) => explain_obstacle(it, budget, now),
+                    Err(it @ Obstacle::PollWouldBlock(_)) => explain_obstacle(it, budget, now),
                     _ => self.explain_handover(step),
                 })
             }
@@ -44,7 +50,7 @@ impl OperationReader<'_> {
                 false => "the stage before is not done".into(),
             }),
             StepPhase::Waiting => match budget.admit(planned) {
-                Err(obstacle) => Some(explain_obstacle(obstacle, &budget)),
+                Err(obstacle) => Some(explain_obstacle(obstacle, &budget, now)),
                 Ok(node) => match self.hold_of(operation, at, wall) {
                     Some(hold) => Some(explain_hold(hold, step, now)),
                     None if step.record.was_put_off && !self.has_handed_over(&planned.after, node) => {
@@ -60,6 +66,26 @@ impl OperationReader<'_> {
             _ => None,
         });
         waits.collect()
+    }
+
+    fn explain_roll_call(&self, step: &Step) -> String {
+        let calls = step.roll_call.iter();
+        let silent: BTreeSet<_> = calls.flat_map(|call| self.silent_nodes(call)).collect();
+        let next = match step.calls_roll_for(Purpose::HandOver) {
+            true => "handover",
+            false => "command",
+        };
+        let named: Vec<_> = silent
+            .iter()
+            .take(2)
+            .map(|node| format!("{node:?}"))
+            .collect();
+        let nodes = match silent.len() {
+            0 => "the other nodes".to_owned(),
+            1 | 2 => named.join(" and "),
+            count => format!("{}, and {} more", named.join(", "), count - 2),
+        };
+        format!("its node waits for a sign of life from {nodes} before the {next}")
     }
 
     fn explain_handover(&self, step: &Step) -> String {
@@ -114,19 +140,32 @@ fn explain_unavailable(node: &NodeName, why: Unavailable<'_>) -> String {
         Unavailable::Unheard => {
             format!("{node:?} (its service has not kept a session alive since it last stopped)")
         }
+        Unavailable::Silent => format!("{node:?} (it has not answered the roll call)"),
         // The output of a health command would be repeated for each step.
         Unavailable::Down(Outage::Unhealthy(_)) => format!("{node:?} (its health command fails)"),
         Unavailable::Down(outage) => format!("{node:?} ({outage})"),
     }
 }
 
-fn explain_obstacle(obstacle: Obstacle<'_>, budget: &DisruptionBudget<'_>) -> String {
+fn explain_obstacle(
+    obstacle: Obstacle<'_>,
+    budget: &DisruptionBudget<'_>,
+    now: ClusterTime,
+) -> String {
     match obstacle {
         Obstacle::NoLeader(group) => format!("nobody leads group {group:?}"),
         Obstacle::NoAgent(node) => format!("no agent works on node {node:?}"),
         Obstacle::ForeignAgent(node) => {
             format!("the agent of node {node:?} lacks the role `node` for its groups")
         }
+        Obstacle::OutOfScope(node) => {
+            format!("node {node:?} serves groups beyond those of the team that started this")
+        }
+        Obstacle::Probation(node, until) if until > now => {
+            let seconds = until.ms_since(now).div_ceil(1_000);
+            format!("node {node:?} has to stay well for {seconds} s more after its step")
+        }
+        Obstacle::Probation(node, _) => format!("node {node:?} has to be well after its step"),
         Obstacle::UnknownCommand(node, run) => {
             format!("the agent of node {node:?} knows no {run:?}")
         }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use quorate_text::{Message, Quantity, StepEnd};
 use quorate_types::{
-    FencingToken, MaintenanceWindow, NodeName, OperationNumber, OperationOrder, OperationPacing,
-    OperationPlan, OperationStep, Revision, StepCondition, StepPlace,
+    Action, FencingToken, MaintenanceWindow, NodeName, OperationNumber, OperationOrder,
+    OperationPacing, OperationPlan, OperationStep, Revision, StepCondition, StepPlace,
 };
 
 use super::{OVER_MAX, WORDS_MAX};
+use crate::access::EVERYWHERE;
 use crate::command::validate::{at_most, within};
 use crate::command::{Envelope, validate};
 use crate::context::Context;
@@ -45,6 +46,7 @@ fn check_not_restored(number: OperationNumber, operation: &Operation) -> Result<
 fn check_pacing(pacing: &OperationPacing) -> Result<(), Rejection> {
     at_most(Quantity::Canaries, pacing.canary, CANARIES_MAX)?;
     at_most(Quantity::StepDelay, pacing.delay_ms, WAIT_MS_MAX)?;
+    at_most(Quantity::SettleTime, pacing.settle_ms, WAIT_MS_MAX)?;
     let wait_ms = pacing.wait_max_ms;
     within(Quantity::WaitMax, wait_ms, WAIT_MS_MIN, WAIT_MS_MAX)?;
     if let Some(window) = &pacing.window {
@@ -98,7 +100,7 @@ impl OperationStore {
 
 impl OperationReader<'_> {
     /// The nodes with agents that contend in groups on whose leaders a plan has steps.
-    fn possible_leaders(&self, plan: &OperationPlan) -> BTreeSet<NodeName> {
+    pub(super) fn possible_leaders(&self, plan: &OperationPlan) -> BTreeSet<NodeName> {
         let groups = plan.steps().filter_map(|step| match &step.on {
             StepPlace::Leader(name) => self.groups.get(name),
             StepPlace::Node(_) => None,
@@ -141,7 +143,7 @@ impl OperationReader<'_> {
         }
     }
 
-    fn is_down(&self, node: &NodeName) -> bool {
+    pub(super) fn is_down(&self, node: &NodeName) -> bool {
         self.nodes().outage_of(node).is_some() || self.nodes().is_unheard(node)
     }
 }
@@ -187,6 +189,11 @@ impl OperationWriter<'_> {
         if self.now.has(Rule::OperationsExcludeResharding) {
             self.reader().check_groups_of(&operation)?;
             operation.progress.leaders = self.reader().possible_leaders(plan);
+        }
+        let may_operate_all = self.roles.allow(&operation.by, Action::Operate, EVERYWHERE);
+        if self.now.has(Rule::TeamOperations) && may_operate_all.is_err() {
+            let scope = self.reader().scope_of_plan(plan, pacing.covers.as_deref());
+            operation.progress.scope = Some(Arc::new(scope));
         }
         self.note_clocks(envelope);
         let (now, store) = (self.now.time, Arc::make_mut(self.operations));

@@ -1,5 +1,5 @@
-//! What feature level 3 keeps about operations. Released structs cannot grow, so a snapshot stores
-//! it after them.
+//! What feature levels 3 and 4 keep about operations. Released structs cannot grow, so a snapshot
+//! stores it after them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +14,8 @@ use crate::command::Envelope;
 use crate::context::Context;
 use crate::level::Rule;
 use crate::nodes::agents;
+use crate::operations::roll_call::RollCall;
+use crate::operations::scope::Scope;
 use crate::operations::{OperationReader, OperationStore, OperationWriter, StepPhase};
 
 /// The history of one step.
@@ -68,6 +70,12 @@ pub struct OperationProgress {
     /// When a step last advanced, or an operator decided something.
     pub(super) advanced_at: ClusterTime,
     pub(super) finished_at: Option<ClusterTime>,
+    /// Nodes that must stay well, and until when. Stored with the parts of level 4.
+    #[serde(skip)]
+    pub(super) probations: BTreeMap<NodeName, ClusterTime>,
+    /// What it is confined to, if a team has started it. Stored with the parts of level 4.
+    #[serde(skip)]
+    pub(super) scope: Option<Arc<Scope>>,
 }
 
 impl OperationProgress {
@@ -120,6 +128,49 @@ impl OperationStore {
         self.clocks = part.clocks;
         self.barred = part.barred.into_iter().collect();
         Ok(())
+    }
+}
+
+/// What level 4 adds to each operation, in their order.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Level4Part(Vec<Level4Operation>);
+
+#[derive(Serialize, Deserialize)]
+struct Level4Operation {
+    settle_ms: u64,
+    probations: BTreeMap<NodeName, ClusterTime>,
+    scope: Option<Arc<Scope>>,
+    /// By the position of their step.
+    roll_calls: Vec<(usize, RollCall)>,
+}
+
+impl OperationStore {
+    pub(crate) fn level4_part(&self) -> Level4Part {
+        let operations = self.by_number.values().map(|operation| {
+            let (progress, steps) = (&operation.progress, operation.steps.under_way());
+            let roll_calls = steps.filter_map(|(at, step)| Some((at, step.roll_call.clone()?)));
+            Level4Operation {
+                settle_ms: progress.pacing.settle_ms,
+                probations: progress.probations.clone(),
+                scope: progress.scope.clone(),
+                roll_calls: roll_calls.collect(),
+            }
+        });
+        Level4Part(operations.collect())
+    }
+
+    pub(crate) fn load_level4_part(&mut self, part: Level4Part) {
+        for (operation, stored) in self.by_number.values_mut().zip(part.0) {
+            let operation = Arc::make_mut(operation);
+            let progress = &mut operation.progress;
+            progress.pacing.settle_ms = stored.settle_ms;
+            (progress.probations, progress.scope) = (stored.probations, stored.scope);
+            for (at, call) in stored.roll_calls {
+                if at < operation.steps.len() {
+                    operation.steps.edit(at).roll_call = Some(call);
+                }
+            }
+        }
     }
 }
 

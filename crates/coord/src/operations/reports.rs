@@ -64,6 +64,13 @@ impl OperationStore {
         })
     }
 
+    /// What had to hold before one of this store's orders.
+    #[must_use]
+    pub fn condition_of(&self, order: &StepOrder) -> &StepCondition {
+        let operation = &self.by_number[&order.operation];
+        &operation.planned_at(order.step as usize).after
+    }
+
     /// What a session's agent is to do.
     #[must_use]
     pub fn orders_for(&self, session: SessionId) -> Vec<StepOrder> {

@@ -1,6 +1,6 @@
 //! Plans which steps are next. It runs outside apply, so it can change without a feature level.
 
-use quorate_types::{ClusterTime, OperationNumber, WallTime};
+use quorate_types::{ClusterTime, NodeName, OperationNumber, PRIMARY_ROLE, ROLE_LABEL, WallTime};
 
 use super::actions::OperationActionKind as Kind;
 use super::budget::Obstacle;
@@ -53,7 +53,9 @@ impl<'a> OperationReader<'a> {
     }
 
     fn note_keep_alives(&self, draft: &mut Draft<OperationTrial<'_>>, input: &PlanInput) {
-        for (id, since) in self.nodes().unheard_sessions() {
+        let awaited = self.operations.awaited_keep_alives();
+        let awaited = awaited.filter(|(id, _)| self.sessions.get(*id).is_some());
+        for (id, since) in self.nodes().unheard_sessions().chain(awaited) {
             // A keep-alive that the process sent before it died may still be on its way.
             let session = self.sessions.get(id);
             let in_flight_ms = session.map_or(0, |session| (session.ttl_ms / 10).min(1_000));
@@ -68,6 +70,14 @@ impl<'a> OperationReader<'a> {
                 kind: Kind::Heard(id, ClusterTime(at.0 - in_flight_ms)),
             });
         }
+    }
+
+    /// How many groups a node leads. The primary of a database with its own elections leads one.
+    fn leaderships(&self, node: &NodeName) -> u32 {
+        let tenures = (self.sessions.node(node)).map_or(0, |found| found.load.tenures);
+        let agent = self.operations.agents.present_on(node);
+        let role = agent.and_then(|agent| agent.labels.get(ROLE_LABEL));
+        tenures + u32::from(role.is_some_and(|role| role == PRIMARY_ROLE))
     }
 
     /// What holds a waiting step back. Pacing never holds a node that may be down, and neither the
@@ -138,6 +148,11 @@ impl Scheduler<'_, '_> {
         if self.propose(Kind::End) || self.operation().paused.is_some() {
             return;
         }
+        let now = self.draft.trial.reader().now.time;
+        let ends = self.operation().probations().map(|(_, until)| until);
+        if let Some(until) = ends.filter(|until| *until > now).min() {
+            self.draft.wake_by(until);
+        }
         if self.operation().is_stopped_by_failures() {
             self.propose(Kind::Pause);
             return;
@@ -205,9 +220,8 @@ impl Scheduler<'_, '_> {
         });
         let found = if operation.progress.pacing.leaders_last {
             ready.min_by_key(|(at, node)| {
-                let found = reader.sessions.node(node);
-                let tenures = found.map_or(0, |found| found.load.tenures);
-                (tenures, if self.undoes { usize::MAX - at } else { *at })
+                let place = if self.undoes { usize::MAX - at } else { *at };
+                (reader.leaderships(node), place)
             })
         } else if self.undoes {
             ready.next_back()
@@ -256,7 +270,11 @@ impl Scheduler<'_, '_> {
         } else {
             operation.progress.advanced_at
         };
-        let deadline = since.plus_ms(operation.progress.pacing.wait_max_ms);
+        // One probation is no lack of progress, but a node that keeps failing renews its own.
+        let pacing = &operation.progress.pacing;
+        let has_probation = operation.probations().any(|(_, until)| until > since);
+        let settle_ms = if has_probation { pacing.settle_ms } else { 0 };
+        let deadline = since.plus_ms(settle_ms + pacing.wait_max_ms);
         if deadline > reader.now.time {
             self.draft.wake_by(deadline);
         } else {

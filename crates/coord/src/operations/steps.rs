@@ -91,6 +91,9 @@ impl DerefMut for StepMut<'_> {
 
 impl Drop for StepMut<'_> {
     fn drop(&mut self) {
+        if self.phase != StepPhase::Clearing {
+            self.roll_call = None;
+        }
         self.steps.reindex(self.at);
     }
 }

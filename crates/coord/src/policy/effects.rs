@@ -84,7 +84,9 @@ impl Policy<'_> {
         let mut rules = (named.into_iter().chain(self.side_effects(envelope)))
             .filter_map(|action| Some((action, self.roles.access.approval_rule(action)?)));
         let (action, first) = rules.next()?;
-        let on = self.shard_scope(command).unwrap_or_else(|| on.to_owned());
+        let on = self
+            .approval_scope(command)
+            .unwrap_or_else(|| on.to_owned());
         let rule = rules.map(|(_, rule)| rule).fold(first, strictest);
         Some((action, on, rule))
     }
@@ -120,9 +122,9 @@ impl Policy<'_> {
                 only_if(is_weaker, *action)
             }
             Command::StartOperation { plan } => only_if(drains(plan), Action::Drain),
-            Command::Operations(OperationCommand::Start(start)) => {
-                only_if(drains(&start.0), Action::Drain)
-            }
+            Command::Operations(
+                OperationCommand::Start(start) | OperationCommand::StartSettling(start, _),
+            ) => only_if(drains(&start.0), Action::Drain),
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],

@@ -1,16 +1,19 @@
 //! What feature level 4 adds to a snapshot. Released structs cannot grow, so the stores' new fields
 //! are stored here.
 
+use std::sync::Arc;
+
 use quorate_types::ClusterIdentity;
 use serde::{Deserialize, Serialize};
 
-use crate::groups;
 use crate::state::State;
+use crate::{groups, operations};
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Level4 {
     identity: Option<ClusterIdentity>,
     groups: groups::stored::Level4Part,
+    operations: operations::progress::Level4Part,
 }
 
 impl Level4 {
@@ -18,11 +21,13 @@ impl Level4 {
         Self {
             identity: state.identity,
             groups: state.groups.level4_part(),
+            operations: state.operations.level4_part(),
         }
     }
 
     pub(super) fn load(self, state: &mut State) {
         state.identity = self.identity;
         state.groups.load_level4_part(self.groups);
+        Arc::make_mut(&mut state.operations).load_level4_part(self.operations);
     }
 }

@@ -151,6 +151,7 @@ impl State {
             nodes: self.nodes(),
             groups: &self.groups,
             shards: &self.shards,
+            operations: self.operation_reader(),
             now: self.now(),
         }
     }

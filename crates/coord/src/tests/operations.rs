@@ -5,6 +5,7 @@ mod handovers;
 mod last_resort;
 mod pacing;
 mod plans;
+mod safeguards;
 mod sickness;
 
 use std::collections::BTreeSet;

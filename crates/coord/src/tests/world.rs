@@ -130,8 +130,8 @@ impl World {
     pub(super) fn plan(&self) -> crate::Plan {
         let heard = self
             .state
-            .nodes()
-            .sessions_in_doubt()
+            .operation_reader()
+            .sessions_to_hear()
             .filter(|it| !self.silent.contains(it));
         self.state.plan(&crate::PlanInput {
             wall: WallTime(self.now.0),

@@ -57,7 +57,9 @@ impl Growth {
             Command::CreateShards { .. }
             | Command::GrantLease { .. }
             | Command::StartOperation { .. }
-            | Command::Operations(OperationCommand::Start(_)) => (Self::Data, true),
+            | Command::Operations(
+                OperationCommand::Start(_) | OperationCommand::StartSettling(..),
+            ) => (Self::Data, true),
             Command::OpenSession { .. }
             | Command::Contend { .. }
             | Command::OfferSteps { .. }

@@ -6,16 +6,18 @@ use quorate_coord::{
     Command, Operation, OperationCommand, Rejection, Reply, Rule, State, StepPhase,
 };
 use quorate_text::Text;
-use quorate_types::{NodeName, OperationNumber};
+use quorate_types::{Action, NodeName, OperationNumber, Principal, StepCondition};
 use quorate_wire::api::{
     AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, CancelOperation, Done,
-    EndStep, ExcludeNode, ForgetAgent, Freshness, ListOperations, ListSetAgents, Mutation,
-    OfferAgent, OfferSteps, OperationDetail, OperationDetails, OperationList, OperationStarted,
-    OperationStatus, OperationView, ReportStep, SetAgents, StartOperation, StartPacedOperation,
-    SteerOperation, StepDetail, StepOrders, StepStatus, StepView, TakeSteps,
+    EndStep, ExcludeNode, ForgetAgent, Freshness, ListNodePrefixes, ListOperations, ListSetAgents,
+    Mutation, NodePrefixes, OfferAgent, OfferSteps, OperationDetail, OperationDetails,
+    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, SetAgents,
+    StartOperation, StartPacedOperation, SteerOperation, StepDetail, StepOrders, StepStatus,
+    StepView, TakeSteps,
 };
 
 use super::{ApiState, Caller, refusal, unexpected};
+use crate::access;
 use crate::publish::Version;
 
 fn status(operation: &Operation) -> OperationStatus {
@@ -143,20 +145,37 @@ fn agent_details(state: &State, is_wanted: impl Fn(&NodeName) -> bool) -> Vec<Ag
     details.collect()
 }
 
-fn list(version: &Version, wanted: Option<OperationNumber>) -> Result<OperationList, ApiError> {
+/// The operations that a caller may see, or the one that it asks for.
+fn visible<'a>(
+    state: &'a State,
+    caller: &'a Principal,
+    wanted: Option<OperationNumber>,
+) -> impl Iterator<Item = (OperationNumber, &'a Operation)> {
+    state.operations().iter().filter(move |(number, _)| {
+        wanted.is_none_or(|wanted| wanted == *number)
+            && state.operation_reader().is_visible_to(caller, *number)
+    })
+}
+
+fn list(
+    version: &Version,
+    caller: &Principal,
+    wanted: Option<OperationNumber>,
+) -> Result<OperationList, ApiError> {
     let state = &version.state;
-    let operations = state
-        .operations()
-        .iter()
-        .filter(|(number, _)| wanted.is_none_or(|it| it == *number));
-    let operations: Vec<_> = operations
+    let operations: Vec<_> = visible(state, caller, wanted)
         .map(|found| view(version, found, wanted.is_some()))
         .collect();
     if let Some(number) = wanted.filter(|_| operations.is_empty()) {
+        if state.operations().iter().any(|(known, _)| known == number) {
+            access::allow(state, caller, Action::View, Some(""))?;
+        }
         let message = format!("there is no operation {number}, or no longer");
         return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
     }
-    let agents = state.agents().present().map(|(node, agent)| AgentView {
+    let agents = state.agents().present();
+    let agents = agents.filter(|(node, _)| state.nodes().is_visible_to(caller, node));
+    let agents = agents.map(|(node, agent)| AgentView {
         node: node.clone(),
         labels: agent.labels.clone(),
         commands: agent.commands.clone(),
@@ -184,7 +203,7 @@ impl ApiState {
         caller: &Caller,
         request: StartPacedOperation,
     ) -> Result<OperationStarted, ApiError> {
-        let start = OperationCommand::Start(Box::new((request.plan, request.pacing)));
+        let start = OperationCommand::start(request.plan, request.pacing);
         self.start(caller, request.mutation, Command::Operations(start))
             .await
     }
@@ -222,10 +241,10 @@ impl ApiState {
         caller: &Caller,
         request: ListOperations,
     ) -> Result<OperationList, ApiError> {
-        let version = self.view(caller, request.freshness, Some("")).await?;
+        let version = self.view(caller, request.freshness, None).await?;
         let _permit = self.admit_list(caller).await?;
         self.check_list(caller, &version.state, request.number)?;
-        list(&version, request.number)
+        list(&version, &caller.principal, request.number)
     }
 
     pub(super) async fn describe_operations(
@@ -233,25 +252,24 @@ impl ApiState {
         caller: &Caller,
         request: ListOperations,
     ) -> Result<OperationDetails, ApiError> {
-        let version = self.view(caller, request.freshness, Some("")).await?;
+        let version = self.view(caller, request.freshness, None).await?;
         let state = &version.state;
         let _permit = self.admit_list(caller).await?;
         self.check_list(caller, state, request.number)?;
         self.check_answer(caller, state.agents().known())?;
-        let list = list(&version, request.number)?;
+        let list = list(&version, &caller.principal, request.number)?;
         if !state.has(Rule::StepRecords) {
             return Ok(list.into());
         }
-        let found = state
-            .operations()
-            .iter()
-            .filter(|(number, _)| request.number.is_none_or(|it| it == *number));
+        let found = visible(state, &caller.principal, request.number);
         let details =
             (list.operations.into_iter().zip(found)).map(|(view, (_, it))| detail(view, it));
         Ok(OperationDetails::new(
             list.revision,
             details.collect(),
-            agent_details(state, |_| true),
+            agent_details(state, |node| {
+                state.nodes().is_visible_to(&caller.principal, node)
+            }),
             state.feature_level(),
         ))
     }
@@ -294,6 +312,22 @@ impl ApiState {
         Ok(SetAgents::new(agent_details(state, is_of_set)))
     }
 
+    pub(super) async fn list_node_prefixes(
+        &self,
+        caller: &Caller,
+        request: ListNodePrefixes,
+    ) -> Result<NodePrefixes, ApiError> {
+        let version = self.view(caller, Freshness::default(), None).await?;
+        let state = &version.state;
+        let mut prefixes = state.nodes().drain_scope(&request.node);
+        prefixes.retain(|on| access::may_view(state, &caller.principal, on));
+        if prefixes.is_empty() {
+            access::allow(state, &caller.principal, Action::View, Some(""))?;
+        }
+        let prefixes = prefixes.into_iter().map(str::to_owned);
+        Ok(NodePrefixes::new(prefixes.collect()))
+    }
+
     pub(super) async fn forget_agent(
         &self,
         caller: &Caller,
@@ -328,24 +362,26 @@ impl ApiState {
     ) -> Result<AgentOrders, ApiError> {
         let session = request.session;
         let version = self.version_for_agent(caller, &request).await?;
-        let agent_in = |version: &Version| {
+        let has_offered = |version: &Version| {
             let mut agents = version.state.agents().present();
-            let found = agents.find(|(_, agent)| agent.session == session.id);
-            found.map(|(node, _)| node.clone())
+            agents.any(|(_, agent)| agent.session == session.id)
         };
-        let agent = agent_in(&version);
-        if agent.is_none() && agent_in(&*self.latest(&caller.context).await?).is_none() {
+        if !has_offered(&version) && !has_offered(&*self.latest(&caller.context).await?) {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
-        let orders = version.state.operations().orders_with_records(session.id);
-        let orders =
-            orders.map(|(order, it)| AgentOrder::new(order, it.first_token, it.interruptions > 0));
-        let service_start = agent.and_then(|node| version.state.sessions().service_start(&node));
+        let operations = version.state.operations();
+        let orders = operations.orders_with_records(session.id);
+        let orders = orders.map(|(order, record)| {
+            let drains = *operations.condition_of(&order) == StepCondition::Drained;
+            let mut order = AgentOrder::new(order, record.first_token, record.interruptions > 0);
+            order.drains = drains;
+            order
+        });
         Ok(AgentOrders::new(
             orders.collect(),
-            version.state.operations().ordered_at(),
-            service_start.unwrap_or_default(),
+            operations.ordered_at(),
+            version.state.operation_reader().check_due(session.id),
         ))
     }
 
@@ -416,7 +452,7 @@ impl ApiState {
         });
         let (waited, current) = tokio::try_join!(news, is_current)?;
         let version = std::cmp::max_by_key(waited, current, |it| it.applied);
-        crate::access::allow_waiter(&version.state, &caller.principal, session)?;
+        access::allow_waiter(&version.state, &caller.principal, session)?;
         let unknown = Rejection::UnknownSession {
             session: session.id,
         };

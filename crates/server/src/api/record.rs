@@ -8,15 +8,17 @@ use quorate_coord::{AuditCommand, Command, Rule, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
 use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
-use quorate_types::Principal;
+use quorate_types::{Action, Principal};
 use quorate_wire::api::{
     ApiError, ApiErrorKind, ListKeys, ProveRecord, ProvenRecord, ReadRecord, RecordPage,
     RecordProof,
 };
 
+use super::team_view::TeamView;
 use super::{ApiState, Caller, REACH_TIMEOUT, refusal};
 use crate::admission::blocking::read_aside;
 use crate::context::CallContext;
+use crate::publish::Version;
 
 /// Most pages that are searched for a name in one call, so that each ends soon.
 const PAGES_TOGETHER: usize = 8;
@@ -38,6 +40,7 @@ fn find(
     reader: &RecordReader,
     names: &BTreeMap<u64, RecordNames>,
     request: &ReadRecord,
+    team: Option<&TeamView>,
 ) -> Result<Found, u64> {
     let (mut next, items_max) = (request.from, request.items_max.max(1) as usize);
     let about = request.about.as_ref();
@@ -51,12 +54,17 @@ fn find(
         if next >= reader.tree.size() {
             break;
         }
-        let items = reader.read(next, about.map_or(items_max, |_| usize::MAX));
+        let mut items = reader.read(next, about.map_or(items_max, |_| usize::MAX));
         if items.is_empty() {
             return Err(next);
         }
         let numbers = next..next + items.len() as u64;
         next = numbers.end;
+        if let Some(team) = team {
+            for (number, item) in numbers.clone().zip(&mut items) {
+                *item = team.redact(item).map_err(|_| number)?;
+            }
+        }
         let mut found = numbers
             .zip(items)
             .filter(|(_, it)| about.is_none_or(|about| is_about(it, about)));
@@ -114,11 +122,37 @@ impl ApiState {
     pub(super) async fn read_record(
         &self,
         caller: &Caller,
-        mut request: ReadRecord,
+        request: ReadRecord,
     ) -> Result<RecordPage, ApiError> {
         // The audit log names all groups.
         let version = self.view(caller, request.freshness, Some("")).await?;
-        let state = &version.state;
+        self.read_page(caller, &version, request, None).await
+    }
+
+    pub(super) async fn query_record(
+        &self,
+        caller: &Caller,
+        request: ReadRecord,
+    ) -> Result<RecordPage, ApiError> {
+        let version = self.view(caller, request.freshness, None).await?;
+        let team = TeamView::of(&version, &caller.principal);
+        // An empty answer would pass for "nothing happened".
+        if let Some((team, about)) = team.as_ref().zip(request.about.as_ref())
+            && !team.may_ask(about)
+        {
+            crate::access::allow(&version.state, &caller.principal, Action::View, Some(""))?;
+        }
+        self.read_page(caller, &version, request, team).await
+    }
+
+    async fn read_page(
+        &self,
+        caller: &Caller,
+        version: &Version,
+        mut request: ReadRecord,
+        team: Option<TeamView>,
+    ) -> Result<RecordPage, ApiError> {
+        let (state, is_whole) = (&version.state, team.is_none());
         let reader = self.record_reader(state).await?;
         let (names, expired) = (
             self.record.names.borrow().clone(),
@@ -128,7 +162,7 @@ impl ApiState {
         let read = self.read_files(&caller.context, &caller.principal, &reader, move |reader| {
             let first = reader.first_kept(expired);
             request.from = request.from.max(first);
-            let found = find(reader, &names, &request).map_err(|damaged| {
+            let found = find(reader, &names, &request, team.as_ref()).map_err(|damaged| {
                 match reader.next_readable(damaged) {
                     Some(next) => format!(
                         "item {damaged} cannot be read; a query or export with --from-item {next} goes on after the damage"
@@ -143,15 +177,17 @@ impl ApiState {
         });
         let (complete_from, found, _unsent) = read.await?.map_err(refusal::of)?;
         let (items, next) = found.map_err(|what| self.damaged(&what))?;
+        let key_prefixes = state.record().recorded_keys().filter(|_| is_whole);
+        let checkpoint = is_whole.then(|| self.sign_checkpoint(state)).transpose()?;
         Ok(RecordPage {
             items,
             next,
             complete_from,
             size: reader.tree.size(),
             is_on: state.record().is_recorded(),
-            key_prefixes: state.record().recorded_keys().map(str::to_owned).collect(),
+            key_prefixes: key_prefixes.map(str::to_owned).collect(),
             kept_ms: state.record().kept_ms(),
-            checkpoint: self.sign_checkpoint(state)?,
+            checkpoint: checkpoint.unwrap_or_default(),
         })
     }
 

@@ -9,6 +9,7 @@ use quorate_types::{
     Report, Revision, SessionKey, StepOrder, StepOutcome,
 };
 
+use super::operator::SETTLE_MS;
 use super::{Client, TICK_MS, TTL_MS, World, broken, groups};
 use crate::checkers::Verdict;
 use crate::cluster::Committed;
@@ -21,9 +22,11 @@ const DETECTION_MS: u64 = TTL_MS + 3 * TICK_MS;
 /// A service that is really down.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Downtime {
-    /// From when operations have to know.
-    known_from_ms: u64,
-    until_ms: u64,
+    pub(super) since_ms: u64,
+    /// From when operations have to know without asking.
+    pub(super) known_from_ms: u64,
+    pub(super) until_ms: u64,
+    pub(super) is_by_step: bool,
     /// Whether it keeps starting meanwhile, and crashes before it serves.
     is_looping: bool,
 }
@@ -40,7 +43,7 @@ enum Failure {
 #[derive(Debug)]
 struct Agent {
     session: SessionKey,
-    /// Its last result, and the start of the service that it knew then.
+    /// Its last result, and the revision after which it has checked.
     offered: Option<(NodeHealth, Revision)>,
     /// The order that it works on, and when the command ends.
     running: Option<(StepOrder, u64)>,
@@ -52,7 +55,9 @@ struct Agent {
 pub(super) struct Host {
     pub(super) name: NodeName,
     pub(super) zone: &'static str,
-    down: Option<Downtime>,
+    pub(super) down: Option<Downtime>,
+    /// When the version that a step has installed crashes.
+    crashes_at_ms: Option<u64>,
     announced: Option<Failure>,
     /// Its service lags behind the leader until this time.
     lags_until_ms: u64,
@@ -80,6 +85,7 @@ impl Host {
             name: NodeName::new(&format!("n{index}")).expect("a short name"),
             zone: ["a", "b"][index % 2],
             down: None,
+            crashes_at_ms: None,
             announced: None,
             lags_until_ms: 0,
             shows_lag: false,
@@ -125,7 +131,7 @@ fn down_health() -> NodeHealth {
 }
 
 impl World {
-    fn sees_services(&self) -> bool {
+    pub(super) fn sees_services(&self) -> bool {
         self.has_sessions || self.has_health
     }
 
@@ -145,7 +151,19 @@ impl World {
             self.tick_service(at);
             return self.tick_agent(at);
         }
-        if self.strikes(400) {
+        self.note_relapse(at);
+        let crashes = self.hosts[at]
+            .crashes_at_ms
+            .take_if(|ms| *ms <= now_ms)
+            .is_some();
+        if crashes {
+            self.count("services that crash after their step");
+        }
+        let is_untimely = self.is_beside_handover(at) && self.strikes(100);
+        if is_untimely {
+            self.count("services that fail during a handover");
+        }
+        if crashes || is_untimely || self.strikes(400) {
             let until_ms = now_ms + self.random.u64(..8_000);
             self.stop_service(at, self.detected_ms(), until_ms);
         }
@@ -301,11 +319,14 @@ impl World {
 
     fn stop_service(&mut self, at: usize, known_from_ms: u64, until_ms: u64) {
         self.trace(|| format!("n{at} is down until {until_ms}"));
+        let is_by_step = known_from_ms == self.now_ms;
         let host = &mut self.hosts[at];
         let known_from_ms = host
             .down
             .map_or(known_from_ms, |it| it.known_from_ms.min(known_from_ms));
         host.down = Some(Downtime {
+            since_ms: (host.down).map_or(self.cluster.now_ms(), |down| down.since_ms),
+            is_by_step: is_by_step || host.down.is_some_and(|down| down.is_by_step),
             known_from_ms,
             until_ms,
             is_looping: !self.has_sidecars && until_ms < u64::MAX && self.random.u8(..4) == 0,
@@ -455,12 +476,10 @@ impl World {
             }
             None => NodeHealth::Passing,
         };
-        let service_start = self
-            .cluster
-            .state()
-            .sessions()
-            .service_start(&host.name)
-            .unwrap_or_default();
+        let service_start = match self.has_mute_agents {
+            true => Revision::ZERO,
+            false => self.state().operation_reader().check_due(agent.session.id),
+        };
         let result = (health.clone(), service_start);
         if agent.offered.as_ref() == Some(&result) {
             return;
@@ -548,8 +567,12 @@ impl World {
         }
         if self.hosts[at].down.is_none() {
             self.check_budget(at, order)?;
+            self.check_probation(at, order)?;
         }
         let until_ms = self.now_ms + self.random.u64(TICK_MS..4_000);
+        if self.strikes(6) {
+            self.hosts[at].crashes_at_ms = Some(until_ms + self.random.u64(..2 * SETTLE_MS));
+        }
         self.stop_service(at, self.now_ms, until_ms);
         Ok(())
     }
@@ -557,8 +580,10 @@ impl World {
     /// A step is about to stop a service that is really up.
     fn check_budget(&mut self, at: usize, order: &StepOrder) -> Verdict {
         let ordered = &self.ordered[&order.operation];
+        let asked_ms = self.asked_ms(order);
         let is_down = |host: &&Host| {
-            host.down.is_some_and(|it| it.known_from_ms <= self.now_ms)
+            host.down
+                .is_some_and(|it| it.known_from_ms <= self.now_ms || it.since_ms < asked_ms)
                 && !ordered.excused.contains(&host.name)
         };
         let down: Vec<_> = self.hosts.iter().filter(is_down).collect();

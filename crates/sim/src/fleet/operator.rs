@@ -10,16 +10,20 @@ use quorate_types::{
     OperationPlan, OperationStage, OperationStep, Phase, StepCondition, StepPlace, TransferMode,
 };
 
+use super::evidence::Timeline;
 use super::{Client, World, broken, groups};
 use crate::checkers::Verdict;
 use crate::cluster::Committed;
 
 const WAIT_MAX_MS: u64 = 6_000;
+pub(super) const SETTLE_MS: u64 = 2_500;
 
 /// What the operator asked of an operation.
 pub(super) struct Ordered {
     pub(super) plan: OperationPlan,
     pub(super) drains: bool,
+    pub(super) settle_ms: u64,
+    pub(super) timeline: Timeline,
     /// The nodes that the operator has told it to go on without.
     pub(super) excused: BTreeSet<NodeName>,
 }
@@ -121,7 +125,8 @@ impl World {
         pacing.canary = u32::from(self.random.u8(..4) == 0);
         pacing.delay_ms = if self.random.u8(..4) == 0 { 800 } else { 0 };
         pacing.leaders_last = self.random.bool();
-        let start = OperationCommand::Start(Box::new((plan, pacing)));
+        pacing.settle_ms = if self.random.bool() { SETTLE_MS } else { 0 };
+        let start = OperationCommand::start(plan, pacing);
         self.cluster
             .propose_valid(Client::Operator, Command::Operations(start));
     }
@@ -130,7 +135,10 @@ impl World {
     pub(super) fn follow_order(&mut self, committed: &Committed) {
         match committed.accepted() {
             Some(Command::Transfer { .. }) => self.has_transfer = true,
-            Some(Command::Operations(OperationCommand::Start(start))) => {
+            Some(Command::Operations(
+                command @ (OperationCommand::Start(start)
+                | OperationCommand::StartSettling(start, _)),
+            )) => {
                 let Ok(Reply::OperationStarted { number, .. }) = committed.outcome else {
                     unreachable!("an operation has started");
                 };
@@ -141,6 +149,11 @@ impl World {
                 let ordered = Ordered {
                     plan,
                     drains,
+                    settle_ms: match command {
+                        OperationCommand::StartSettling(_, settle_ms) => *settle_ms,
+                        _ => 0,
+                    },
+                    timeline: Timeline::default(),
                     excused: BTreeSet::new(),
                 };
                 self.ordered.insert(number, ordered);

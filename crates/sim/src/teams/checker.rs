@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{AccessChange, Command, Outcome, Rejection, Reply, State};
 use quorate_types::{
-    Action, ChangeNumber, GroupName, GroupSpec, NodeAdmission, OverduePolicy, Phase, SessionId,
+    Action, ChangeNumber, GroupName, GroupSpec, NodeAdmission, OperationNumber, OverduePolicy,
+    Phase, SessionId,
 };
 
 use crate::stores::Counts;
@@ -35,6 +36,8 @@ pub(super) struct Checker {
     revoking: BTreeSet<GroupName>,
     /// Whether an operation since the last idle moment was rightly allowed to drain.
     may_drain: bool,
+    /// Who has started each operation.
+    operations: BTreeMap<OperationNumber, &'static str>,
 }
 
 impl Checker {
@@ -47,6 +50,7 @@ impl Checker {
     ) -> Finding {
         let made = user.and_then(|by| self.follow(by, command, outcome));
         self.check_roles(states)?;
+        self.check_operations(made, states)?;
         self.check_tenures(made, states)?;
         self.check_nodes(made, states)?;
         self.may_drain &= states.1.operations().iter().any(|it| !it.1.is_over);
@@ -61,6 +65,47 @@ impl Checker {
         self.roles
             .iter()
             .any(|(of, prefix)| of == user && group.starts_with(prefix.as_str()))
+    }
+
+    /// The groups that a session's user may serve: both teams' if it has no role, or two.
+    fn team_of(&self, session: SessionId) -> &'static str {
+        let user = self.users[&session];
+        match (self.has_role(user, "a/"), self.has_role(user, "b/")) {
+            (true, false) => "a/",
+            (false, true) => "b/",
+            _ => "",
+        }
+    }
+
+    /// An operator reaches only the nodes and agents of its own team, and steers no other's work.
+    fn check_operations(&mut self, made: Option<Made>, (before, after): States<'_>) -> Finding {
+        let crosses = |what| Err(("teams_keep_to_their_nodes", what));
+        for (number, operation) in after.operations().iter() {
+            let Some(made) = made else { break };
+            let by = *self.operations.entry(number).or_insert(made.by);
+            let mut old = before.operations().iter();
+            let was_running = old.any(|(old, it)| old == number && !it.progress.is_cancelled);
+            let is_cancelled = was_running && operation.progress.is_cancelled;
+            if is_cancelled && by != made.by && !self.has_role(made.by, "") {
+                return crosses(format!("{} cancels operation {number} of {by}", made.by));
+            }
+        }
+        for (node, agent) in after.agents().present() {
+            let old = before.operations().orders_for(agent.session);
+            let orders = after.operations().orders_for(agent.session);
+            for order in orders.iter().filter(|order| !old.contains(order)) {
+                let by = self.operations[&order.operation];
+                let service = after.node(node).and_then(|node| node.session);
+                let mut sessions = service.into_iter().chain([agent.session]);
+                if !sessions.all(|session| self.has_role(by, self.team_of(session))) {
+                    return crosses(format!("{by} runs a step on {node}"));
+                }
+                if !self.has_role(by, "") {
+                    self.count("steps of a team");
+                }
+            }
+        }
+        Ok(())
     }
 
     fn is_allowed(&self, action: Action, made: Made) -> bool {
@@ -273,9 +318,14 @@ impl Checker {
                     .node(name)
                     .is_some_and(|it| it.admission != node.admission)
             {
+                // Without a session it leads nothing, and who owns its name is not followed here.
+                let team = node.session.map_or("a/", |session| self.team_of(session));
+                if made.is_some_and(|made| !self.has_role(made.by, "")) {
+                    self.count("drains by a team");
+                }
                 self.check_effect(
                     made,
-                    (Action::Drain, ""),
+                    (Action::Drain, team),
                     "drains with approval",
                     &format!("{name} was drained"),
                 )?;

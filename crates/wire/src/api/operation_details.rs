@@ -73,15 +73,30 @@ extensible! {
     }
 }
 
-extensible! {
-    /// An order, with what an agent needs in order to run no step twice.
-    AgentOrder {
-        /// The order.
-        order: StepOrder,
-        /// The token of the step's first order on this node. Undoing starts anew.
-        first_token: FencingToken,
-        /// Whether an earlier order ended with its agent's session, without a report.
-        is_interrupted: bool,
+/// An order, with what an agent needs in order to run no step twice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentOrder {
+    /// The order.
+    pub order: StepOrder,
+    /// The token of the step's first order on this node. Undoing starts anew.
+    pub first_token: FencingToken,
+    /// Whether an earlier order ended with its agent's session, without a report.
+    pub is_interrupted: bool,
+    /// Whether a database that elects its own primary has to step down before the command.
+    pub drains: bool,
+}
+
+impl AgentOrder {
+    /// An order that does not drain.
+    #[must_use]
+    pub fn new(order: StepOrder, first_token: FencingToken, is_interrupted: bool) -> Self {
+        Self {
+            order,
+            first_token,
+            is_interrupted,
+            drains: false,
+        }
     }
 }
 
@@ -92,7 +107,7 @@ extensible! {
         orders: Vec<AgentOrder>,
         /// When any agent's orders changed last.
         revision: Revision,
-        /// When the node's service opened its session; 0 without one.
+        /// Rises when the node's service opens a session, and at a roll call.
         service_start: Revision,
     }
 }
@@ -127,6 +142,22 @@ extensible! {
         agents: Vec<AgentDetail>,
         /// Below 3, the servers keep no details.
         feature_level: FeatureLevel,
+    }
+}
+
+extensible! {
+    /// Asks which groups a node may serve.
+    ListNodePrefixes {
+        /// The node.
+        node: NodeName,
+    }
+}
+
+extensible! {
+    /// The groups that a node may serve, as far as the caller may view them.
+    NodePrefixes {
+        /// The beginnings of their names.
+        prefixes: Vec<String>,
     }
 }
 

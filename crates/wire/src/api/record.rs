@@ -34,7 +34,8 @@ pub struct RecordPage {
     pub key_prefixes: Vec<String>,
     /// For how many milliseconds items are kept. `None`: for good.
     pub kept_ms: Option<u64>,
-    /// The tree over all items, signed by the server.
+    /// The tree over all items, signed by the server. Empty if the items lack what the caller may
+    /// not see.
     pub checkpoint: String,
 }
 

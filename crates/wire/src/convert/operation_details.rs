@@ -13,7 +13,7 @@ same_fields! {
     ExcludeNode <=> ExcludeNodeRequest { mutation, number, node }
     ForgetAgent <=> ForgetAgentRequest { mutation, node }
     OfferAgent <=> OfferAgentRequest { mutation, session, agent, health, service_start, seq }
-    AgentOrder <=> AgentOrder { order, first_token, is_interrupted }
+    AgentOrder <=> AgentOrder { order, first_token, is_interrupted, drains }
     AgentOrders <=> TakeOrdersReply { orders, revision, service_start }
     StepDetail <=> StepDetail { view, began_ms, ended_ms, stdout, stderr }
     OperationDetail <=> OperationDetail {
@@ -23,6 +23,8 @@ same_fields! {
         view, is_present, health, has_session, unavailable,
     }
     ListSetAgents <=> ListSetAgentsRequest { set }
+    ListNodePrefixes <=> ListNodePrefixesRequest { node }
+    NodePrefixes <=> ListNodePrefixesReply { prefixes }
     SetAgents <=> ListSetAgentsReply { agents }
     OperationDetails <=> DescribeOperationsReply { revision, operations, agents, feature_level }
 }
@@ -43,6 +45,7 @@ impl Convert<Option<proto::OperationPacing>> for OperationPacing {
         pacing.delay_ms = from.delay_ms;
         pacing.leaders_last = from.leaders_last;
         pacing.covers = from.covers;
+        pacing.settle_ms = from.settle_ms;
         if from.wait_max_ms > 0 {
             pacing.wait_max_ms = from.wait_max_ms;
         }
@@ -69,6 +72,7 @@ impl Convert<Option<proto::OperationPacing>> for OperationPacing {
             }),
             wait_max_ms: self.wait_max_ms,
             covers: self.covers,
+            settle_ms: self.settle_ms,
         })
     }
 }

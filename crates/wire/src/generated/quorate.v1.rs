@@ -1578,6 +1578,8 @@ pub struct OperationPacing {
     pub wait_max_ms: u64,
     #[prost(string, optional, tag = "6")]
     pub covers: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "7")]
+    pub settle_ms: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MaintenanceWindow {
@@ -1603,6 +1605,8 @@ pub struct AgentOrder {
     pub first_token: u64,
     #[prost(bool, tag = "3")]
     pub is_interrupted: bool,
+    #[prost(bool, tag = "4")]
+    pub drains: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OperationDetail {
@@ -3010,6 +3014,16 @@ pub struct ForgetAgentRequest {
     pub mutation: ::core::option::Option<Mutation>,
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListNodePrefixesRequest {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListNodePrefixesReply {
+    #[prost(string, repeated, tag = "1")]
+    pub prefixes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListSetAgentsRequest {

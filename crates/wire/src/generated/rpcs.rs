@@ -30,6 +30,7 @@ pub enum Native {
     ListKeys,
     ListKeyHistory,
     ReadRecord,
+    QueryRecord,
     ProveRecord,
     StartOperation,
     ListOperations,
@@ -63,6 +64,7 @@ pub enum Native {
     ExcludeNode,
     ForgetAgent,
     ListSetAgents,
+    ListNodePrefixes,
     OfferAgent,
     TakeOrders,
     EndStep,
@@ -97,6 +99,7 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::ListKeys, "/quorate.v1.Quorate/ListKeys", false, false),
     Rpc::new(Native::ListKeyHistory, "/quorate.v1.Quorate/ListKeyHistory", false, false),
     Rpc::new(Native::ReadRecord, "/quorate.v1.Quorate/ReadRecord", false, false),
+    Rpc::new(Native::QueryRecord, "/quorate.v1.Quorate/QueryRecord", false, false),
     Rpc::new(Native::ProveRecord, "/quorate.v1.Quorate/ProveRecord", false, false),
     Rpc::new(Native::StartOperation, "/quorate.v1.Quorate/StartOperation", false, false),
     Rpc::new(Native::ListOperations, "/quorate.v1.Quorate/ListOperations", false, false),
@@ -130,6 +133,7 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::ExcludeNode, "/quorate.v1.Quorate/ExcludeNode", false, false),
     Rpc::new(Native::ForgetAgent, "/quorate.v1.Quorate/ForgetAgent", false, false),
     Rpc::new(Native::ListSetAgents, "/quorate.v1.Quorate/ListSetAgents", false, false),
+    Rpc::new(Native::ListNodePrefixes, "/quorate.v1.Quorate/ListNodePrefixes", false, false),
     Rpc::new(Native::OfferAgent, "/quorate.v1.Quorate/OfferAgent", false, false),
     Rpc::new(Native::TakeOrders, "/quorate.v1.Quorate/TakeOrders", false, false),
     Rpc::new(Native::EndStep, "/quorate.v1.Quorate/EndStep", false, false),
@@ -267,6 +271,7 @@ pub(crate) mod request {
     pub(crate) type ListKeys = crate::proto::ListKeysRequest;
     pub(crate) type ListKeyHistory = crate::proto::ListKeysRequest;
     pub(crate) type ReadRecord = crate::proto::ReadRecordRequest;
+    pub(crate) type QueryRecord = crate::proto::ReadRecordRequest;
     pub(crate) type ProveRecord = crate::proto::ProveRecordRequest;
     pub(crate) type StartOperation = crate::proto::StartOperationRequest;
     pub(crate) type ListOperations = crate::proto::ListOperationsRequest;
@@ -300,6 +305,7 @@ pub(crate) mod request {
     pub(crate) type ExcludeNode = crate::proto::ExcludeNodeRequest;
     pub(crate) type ForgetAgent = crate::proto::ForgetAgentRequest;
     pub(crate) type ListSetAgents = crate::proto::ListSetAgentsRequest;
+    pub(crate) type ListNodePrefixes = crate::proto::ListNodePrefixesRequest;
     pub(crate) type OfferAgent = crate::proto::OfferAgentRequest;
     pub(crate) type TakeOrders = crate::proto::TakeStepsRequest;
     pub(crate) type EndStep = crate::proto::EndStepRequest;
@@ -334,6 +340,7 @@ pub(crate) mod reply {
     pub(crate) type ListKeys = crate::proto::ListKeysReply;
     pub(crate) type ListKeyHistory = crate::proto::ListKeyHistoryReply;
     pub(crate) type ReadRecord = crate::proto::ReadRecordReply;
+    pub(crate) type QueryRecord = crate::proto::ReadRecordReply;
     pub(crate) type ProveRecord = crate::proto::ProveRecordReply;
     pub(crate) type StartOperation = crate::proto::StartOperationReply;
     pub(crate) type ListOperations = crate::proto::ListOperationsReply;
@@ -367,6 +374,7 @@ pub(crate) mod reply {
     pub(crate) type ExcludeNode = crate::proto::MutationReply;
     pub(crate) type ForgetAgent = crate::proto::MutationReply;
     pub(crate) type ListSetAgents = crate::proto::ListSetAgentsReply;
+    pub(crate) type ListNodePrefixes = crate::proto::ListNodePrefixesReply;
     pub(crate) type OfferAgent = crate::proto::MutationReply;
     pub(crate) type TakeOrders = crate::proto::TakeOrdersReply;
     pub(crate) type EndStep = crate::proto::MutationReply;

@@ -23,15 +23,42 @@ pub(super) async fn summary(client: &Client) -> Result<RecordPage, quorate_clien
     client.read_record(u64::MAX, 1, None).await
 }
 
-/// Reads all items in a range, or those about a subject.
+/// Like [`summary`], also for a team.
+async fn visible_summary(client: &Client) -> Result<RecordPage, quorate_client::Error> {
+    client.query_record(u64::MAX, 1, None).await
+}
+
+/// Which form of the items to read.
+#[derive(Clone, Copy)]
+enum Form {
+    /// As the tree seals them. That takes a role for the whole cluster.
+    Sealed,
+    /// With only the changes that the caller may see.
+    Visible,
+}
+
+/// Reads all items in a range as they are sealed, or those about a subject.
 pub(super) async fn read_range(
     client: &Client,
+    range: Range<u64>,
+    about: Option<&Subject>,
+    each: impl FnMut(u64, &[u8]) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    read_items(client, Form::Sealed, range, about, each).await
+}
+
+async fn read_items(
+    client: &Client,
+    form: Form,
     mut range: Range<u64>,
     about: Option<&Subject>,
     mut each: impl FnMut(u64, &[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     while !range.is_empty() {
-        let page = client.read_record(range.start, PAGE, about).await?;
+        let page = match form {
+            Form::Sealed => client.read_record(range.start, PAGE, about).await?,
+            Form::Visible => client.query_record(range.start, PAGE, about).await?,
+        };
         // Items may expire meanwhile, and servers of the last release skip damaged ones.
         let has_gap = about.is_none() && page.next != range.start + page.items.len() as u64;
         if has_gap || page.complete_from > range.start || page.next <= range.start {
@@ -53,14 +80,14 @@ pub(super) async fn read_range(
     Ok(())
 }
 
-/// Like [`read_range`], line by line.
+/// Reads the lines in a range that the caller may see, or those about a subject.
 pub(super) async fn read_lines(
     client: &Client,
     range: Range<u64>,
     about: Option<&Subject>,
     mut each: impl FnMut(Line) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    read_range(client, range, about, |number, item| {
+    read_items(client, Form::Visible, range, about, |number, item| {
         let item = Item::decode(item)?;
         let lines = quorate_server::audit_lines::lines(number, &item)?;
         lines
@@ -108,7 +135,7 @@ async fn first_since(
 ) -> anyhow::Result<u64> {
     while !range.is_empty() {
         let middle = range.start.midpoint(range.end);
-        let page = client.read_record(middle, 1, None).await?;
+        let page = client.query_record(middle, 1, None).await?;
         match page
             .items
             .first()
@@ -131,7 +158,7 @@ pub(crate) async fn about_group(client: &Client, group: &GroupName) -> Option<Ve
         lines.push(line);
         Ok(())
     };
-    let read = match summary(client).await {
+    let read = match visible_summary(client).await {
         Err(error) if matches!(error.kind(), ErrorKind::Denied | ErrorKind::Invalid) => {
             return None;
         }
@@ -237,7 +264,10 @@ pub(super) async fn show(
     }
     output::exit_when_unread();
     let client = context.client()?;
-    let log = summary(&client).await?;
+    let log = visible_summary(&client).await?;
+    if log.checkpoint.is_empty() && !matches!(about, Some(Subject::Group(_) | Subject::Servers)) {
+        output::note("note: this shows only what concerns the groups that your roles reach");
+    }
     if when.from_item > log.size {
         let message = format!(
             "--from-item is {}, but the audit log has {} items",

@@ -7,6 +7,7 @@ use crate::flags::duration;
 
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 const DAY_MINUTES: u32 = 24 * 60;
+const SETTLE_MS_DEFAULT: u64 = 30_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -19,7 +20,12 @@ pub(super) struct PacingArgs {
     #[arg(long, value_name = "TIME")]
     #[serde(skip_serializing_if = "Option::is_none")]
     delay: Option<String>,
-    /// Begin with the nodes that lead the fewest groups.
+    /// How long the first restarted node must stay well before the next is taken, and so must one
+    /// that fails after its step; 30s by default, 0s for not at all.
+    #[arg(long, value_name = "TIME")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) settle: Option<String>,
+    /// Begin with the nodes that lead the fewest groups, and end with a database's primary.
     #[arg(long)]
     #[serde(alias = "leaders-last", skip_serializing_if = "std::ops::Not::not")]
     pub(super) leaders_last: bool,
@@ -55,6 +61,10 @@ impl PacingArgs {
         if let Some(text) = &self.delay {
             pacing.delay_ms = ms("delay", text)?;
         }
+        pacing.settle_ms = match &self.settle {
+            Some(text) => ms("settle", text)?,
+            None => SETTLE_MS_DEFAULT,
+        };
         if let Some(text) = &self.wait_max {
             pacing.wait_max_ms = ms("wait-max", text)?;
             if pacing.wait_max_ms < 1_000 {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, stream};
 use quorate_client::api::{AgentDetail, ReplicaStatus};
 use quorate_client::{
-    Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, StepCondition,
-    StepPlace,
+    Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, PRIMARY_ROLE,
+    ROLE_LABEL, StepCondition, StepPlace,
 };
 use quorate_types::FeatureLevel;
 
@@ -99,9 +99,14 @@ pub(crate) async fn rolling(
     if rolling.leaders_last {
         // Within a stage the servers choose, by who leads at that time.
         let nodes = client.list_nodes().await?.nodes.into_iter();
-        let led: BTreeMap<_, _> = nodes
+        let mut led: BTreeMap<_, _> = nodes
             .map(|it| (StepPlace::Node(it.spec.name), it.tenures))
             .collect();
+        for agent in &agents {
+            let role = agent.view.labels.get(ROLE_LABEL);
+            *led.entry(StepPlace::Node(agent.view.node.clone()))
+                .or_default() += u32::from(role.is_some_and(|role| role == PRIMARY_ROLE));
+        }
         stages.sort_by_key(|stage| {
             stage
                 .steps
@@ -150,6 +155,7 @@ pub(super) async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Resu
                 }
                 if step.after == StepCondition::Drained
                     && !agent.has_session
+                    && !agent.view.labels.contains_key(ROLE_LABEL)
                     && agent.unavailable.is_none()
                 {
                     undrained.insert(node);

@@ -191,7 +191,15 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         }
         return preview(context, &plan, &pacing);
     }
-    if checked?.0 < 3 {
+    let level = checked?.0;
+    if level < 4 && std::mem::take(&mut paced.settle_ms) > 0 && pacing.settle.is_some() {
+        let failure = Failure::usage(format!(
+            "--settle needs feature level 4, and the servers have {level}"
+        ));
+        let hint = "`quorate status` says what holds the level back; or use `--canary`";
+        return Err(failure.with_hint(hint).into());
+    }
+    if level < 3 {
         paced.covers = None;
         output::note(
             "warning: below feature level 3, the limits count running steps, not nodes that are \

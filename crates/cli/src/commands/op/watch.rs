@@ -30,7 +30,10 @@ fn news(step: &StepView, undoes: bool) -> Option<String> {
     let runs = if undoes { "undoes" } else { "runs" };
     let what = match step.status {
         StepStatus::Waiting | StepStatus::Skipped => return None,
-        StepStatus::Clearing => "hands over what it leads".to_owned(),
+        StepStatus::Clearing => match step.said.strip_prefix("its node ") {
+            Some(what) => what.to_owned(),
+            None => format!("waits: {}", step.said),
+        },
         StepStatus::Running if step.said.is_empty() => format!("{runs} {command}"),
         StepStatus::Running => format!("{runs} {command}: {}", step.said),
         StepStatus::Returning => step.said.trim_start_matches("its node ").to_owned(),
