@@ -263,12 +263,14 @@ impl<'a> DisruptionBudget<'a> {
         self.own.counted
     }
 
-    /// The probation that a node's restart has to wait for. A node that a step may have left down
-    /// does not wait.
+    /// The probation that a node's restart has to wait for. A node that this operation may have
+    /// left down does not wait.
     fn probation_before(&self, node: &NodeName) -> Option<(&'a NodeName, ClusterTime)> {
         let others = self.probations.iter().filter(|(other, _)| *other != node);
         let last = others.max_by_key(|(_, until)| *until).copied();
-        last.filter(|_| !self.claims.unsettled.contains_key(node))
+        let operation = self.own.operation;
+        let mut unsettled = operation.steps.unsettled();
+        last.filter(|_| !unsettled.any(|(_, step)| step.node.as_ref() == Some(node)))
     }
 
     pub(super) fn unavailable(&self) -> &BTreeMap<&'a NodeName, Unavailable<'a>> {
