@@ -591,7 +591,8 @@ fn drain_that_begins_during_a_poll_waits_for_its_result() {
 
 #[test]
 fn servers_that_start_from_empty_disks_do_not_give_a_node_the_session_of_another() {
-    let mut cluster = Cluster::start();
+    // At a higher level the cluster has an identity, and the node stops instead.
+    let mut cluster = Cluster::start_with(&["--feature-level-max=3"]);
     let contend = |cluster: &Cluster, name| {
         let words = [
             "contend", "--create", "--ttl", "60s", "--name", name, "db", "--", "sleep", "60",
