@@ -426,7 +426,11 @@ impl ApiState {
     }
 
     /// Waits until this server has applied an index and a revision, or for [`REACH_TIMEOUT`].
-    async fn reach(&self, index: LogIndex, revision: Revision) -> Result<Arc<Version>, ApiError> {
+    pub(crate) async fn reach(
+        &self,
+        index: LogIndex,
+        revision: Revision,
+    ) -> Result<Arc<Version>, ApiError> {
         let reached = tokio::time::timeout(REACH_TIMEOUT, self.publisher.reached(index, revision));
         reached.await.map_err(|_| {
             let at = self.publisher.version().state.revision();

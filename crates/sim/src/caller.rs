@@ -311,6 +311,9 @@ impl World {
         if let Some(command) = self.callers[caller].tasks.pop_front() {
             return self.propose(command, floor, None);
         }
+        if let Some(request) = self.answer_roll_call() {
+            return plain(request);
+        }
         if let Some(command) = self.feature_command(caller) {
             return self.propose(command, floor, None);
         }

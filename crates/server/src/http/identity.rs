@@ -2,7 +2,7 @@
 
 use axum::http::HeaderValue;
 use axum::response::Response;
-use quorate_types::ClusterIdentity;
+use quorate_types::{ClusterIdentity, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use quorate_wire::{IDENTITY_HEADER, IDENTITY_UNKNOWN, identity_value};
 
@@ -56,7 +56,10 @@ pub(super) async fn check(
 /// A server that has just started or joined may not have applied the entry with the identity.
 async fn catch_up(api: &ApiState) -> Result<(), ApiError> {
     witness::refusal(api).map_or(Ok(()), Err)?;
-    let read = async { api.read_index(&CallContext::NONE).await };
+    let read = async {
+        let index = api.read_index(&CallContext::NONE).await?;
+        api.reach(index, Revision::ZERO).await
+    };
     let has_identity = |_: &_| own(api).is_some();
     let read = api.contact.unless(has_identity, read).await;
     read.transpose().map(drop)

@@ -1,7 +1,8 @@
-//! Operations, and agents that come and go: sessions that nobody keeps alive offer to work on nodes,
-//! and what they report is drawn.
+//! Operations, and agents that come and go: sessions offer to work on nodes, and what they report is
+//! drawn. They send keep-alives only to answer roll calls.
 
 use quorate_coord::{Command, FEATURE_LEVEL_FIRST, StepPhase};
+use quorate_replica::Request;
 use quorate_types::{
     OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage, OperationStep,
     StepCondition, StepPlace, StepResult,
@@ -85,6 +86,16 @@ impl World {
             labels: self.nodes[node].spec.labels.clone(),
             commands: ["restart".to_owned()].into(),
         }
+    }
+
+    /// At times, a keep-alive of an agent that a roll call awaits.
+    pub(super) fn answer_roll_call(&mut self) -> Option<Request> {
+        let state = self.checkers.full.state();
+        let awaited = (state.operation_reader().sessions_to_hear())
+            .filter_map(|id| state.session(id))
+            .filter(|session| session.node.is_none() && !session.revoked);
+        let session = self.random.choice(awaited.collect::<Vec<_>>())?.key;
+        (self.random.u8(..4) > 0).then_some(Request::KeepAlive { session, seq: 1 })
     }
 
     /// An agent's report about any step that is ordered.
