@@ -13,7 +13,7 @@ use prost::Message;
 use quorate_client::{Client, ClientOptions};
 use quorate_record::Subject;
 use quorate_types::{GroupName, GroupSpec};
-use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb};
+use quorate_wire::etcd::{authpb, etcdserverpb as pb, v3electionpb};
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -260,16 +260,24 @@ async fn roles_count_as_data() {
     let Some(limited) = Limited::start().await else {
         return;
     };
+    let add = pb::AuthRoleAddRequest { name: "r".into() };
+    assert!(!limited.is_refused("etcdserverpb.Auth/RoleAdd", add).await);
     for n in 0..LIMIT_MIB {
-        let name = format!("{n}{}", "x".repeat(VALUE_BYTES));
-        let add = pb::AuthRoleAddRequest { name };
-        if limited.is_refused("etcdserverpb.Auth/RoleAdd", add).await {
-            let list = pb::AuthRoleListRequest {};
-            assert!(limited.is_refused("etcdserverpb.Auth/RoleList", list).await);
+        let grant = pb::AuthRoleGrantPermissionRequest {
+            name: "r".into(),
+            perm: Some(authpb::Permission {
+                key: format!("{n}{}", "x".repeat(VALUE_BYTES)).into(),
+                ..authpb::Permission::default()
+            }),
+        };
+        let path = "etcdserverpb.Auth/RoleGrantPermission";
+        if limited.is_refused(path, grant).await {
+            let get = pb::AuthRoleGetRequest { role: "r".into() };
+            assert!(limited.is_refused("etcdserverpb.Auth/RoleGet", get).await);
             return limited.assert_within_limit();
         }
     }
-    panic!("no role was refused");
+    panic!("no permission was refused");
 }
 
 #[tokio::test(flavor = "multi_thread")]
