@@ -28,8 +28,10 @@ const TTL_MS: u64 = 1_000;
 const FAULTY_MS: u64 = 60_000;
 /// How long operations may take to end after the faults. The operator acts only on paused ones.
 const CALM_MS: u64 = 600_000;
-/// Once the last operation is over, handovers that it delayed must finish within this time.
+/// Once the last operation is over, handovers that it delayed must finish within this time,
+/// after the pause that follows a handover back to the same leader: twice as long as its tenure.
 const REST_MS: u64 = 60_000;
+const PAUSE_MS_MAX: u64 = 600_000;
 /// The longest handover that hosts which answer can cause.
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
@@ -184,7 +186,7 @@ impl World {
             } else if !self.has_sidecars || self.is_at_rest() {
                 self.check_admissions()?;
                 return self.try_failovers();
-            } else if self.now_ms > busy_ms + REST_MS {
+            } else if self.now_ms > busy_ms + (2 * busy_ms).min(PAUSE_MS_MAX) + REST_MS {
                 return broken("handovers_resume", format!("{:?}", self.freshest()));
             }
         }

@@ -31,7 +31,7 @@ pub struct KnownAgent {
     /// The last result of its health command.
     pub health: NodeHealth,
     /// The check began after this revision: the start of the service, or a roll call.
-    pub(crate) service_start: Revision,
+    pub service_start: Revision,
     /// The number of its session's last offer.
     pub(crate) offer_seq: u64,
     /// A session of its node has ended, so the node is down while it has none.

@@ -72,6 +72,9 @@ impl World {
             }
             return Some(self.start_agent(node));
         }
+        if let Some(offer) = self.repeat_offer() {
+            return Some(offer);
+        }
         self.report_step(StepResult::Done).or_else(|| {
             let mut running = state.operations().iter().filter(|(_, it)| !it.is_over);
             running.find_map(|(operation, found)| {

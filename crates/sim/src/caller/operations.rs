@@ -1,11 +1,11 @@
 //! Operations, and agents that come and go: sessions offer to work on nodes, and what they report is
-//! drawn. They send keep-alives only to answer roll calls.
+//! drawn. They answer roll calls by keep-alives during the faults, and by offers afterwards.
 
-use quorate_coord::{Command, FEATURE_LEVEL_FIRST, StepPhase};
+use quorate_coord::{Command, FEATURE_LEVEL_FIRST, OperationCommand, Rule, State, StepPhase};
 use quorate_replica::Request;
 use quorate_types::{
-    OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage, OperationStep,
-    StepCondition, StepPlace, StepResult,
+    NodeHealth, OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage,
+    OperationStep, SessionKey, StepCondition, StepPlace, StepResult,
 };
 
 use crate::world::World;
@@ -80,6 +80,9 @@ impl World {
             };
             return Command::OpenSession { ttl_ms, node: None };
         };
+        if self.is_calm() && state.has(Rule::RollCalls) {
+            return self.offer(state, session, node);
+        }
         Command::OfferSteps {
             session,
             node: self.nodes[node].spec.name.clone(),
@@ -88,8 +91,39 @@ impl World {
         }
     }
 
-    /// At times, a keep-alive of an agent that a roll call awaits.
+    fn offer(&self, state: &State, session: SessionKey, node: usize) -> Command {
+        let service_start = state.operation_reader().check_due(session.id);
+        Command::Operations(OperationCommand::Offer {
+            session,
+            node: self.nodes[node].spec.name.clone(),
+            labels: self.nodes[node].spec.labels.clone(),
+            commands: ["restart".to_owned()].into(),
+            health: NodeHealth::Unchecked,
+            service_start,
+            seq: service_start.0,
+        })
+    }
+
+    /// The next offer that the servers ask of an agent which started after the faults.
+    pub(super) fn repeat_offer(&self) -> Option<Command> {
+        let state = self.checkers.full.state();
+        let agents = state.agents().present();
+        let mut agents = agents.filter(|_| state.has(Rule::RollCalls));
+        agents.find_map(|(name, agent)| {
+            let session = state.session(agent.session)?;
+            let (_, known) = state.agents().known().find(|(node, _)| *node == name)?;
+            let node = self.nodes.iter().position(|it| it.spec.name == *name)?;
+            let is_due = known.service_start < state.operation_reader().check_due(agent.session);
+            (is_due && session.ttl_ms == CALM_TTL_MS).then(|| self.offer(state, session.key, node))
+        })
+    }
+
+    /// At times, a keep-alive of an agent that a roll call awaits. After the faults it would only
+    /// put off the agent's death.
     pub(super) fn answer_roll_call(&mut self) -> Option<Request> {
+        if self.is_calm() {
+            return None;
+        }
         let state = self.checkers.full.state();
         let awaited = (state.operation_reader().sessions_to_hear())
             .filter_map(|id| state.session(id))

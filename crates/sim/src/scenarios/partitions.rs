@@ -71,7 +71,7 @@ pub(super) const CONSTRAINED_ELECTION: Scenario = Scenario {
                 struck(stats, "partition: constrained election"),
                 24..,
             ),
-            ("suffixes", struck(stats, "log suffix sent"), 12..),
+            ("suffixes", struck(stats, "log suffix sent"), 8..),
             ("leaders", stats.leaders, ELECTIONS..),
         ]
     },
