@@ -98,10 +98,11 @@ impl World {
         match committed.accepted() {
             Some(Command::Transfer { .. }) => self.count("switches ordered"),
             Some(Command::Report { reports, .. }) => {
-                let primary = committed.before.group(&shard());
-                if let [(_, Report::Released { position: Some(_) })] = reports[..]
-                    && let Some(node) =
-                        primary.and_then(|group| group.tenure.as_ref()?.node.as_ref())
+                // A late duplicate of an earlier tenure's report is no switch.
+                if let [(tenure, Report::Released { position: Some(_) })] = &reports[..]
+                    && let Some(group) = committed.before.group(&shard())
+                    && group.tenure_key().as_ref() == Some(tenure)
+                    && let Some(node) = group.tenure.as_ref().and_then(|it| it.node.as_ref())
                 {
                     self.lose_released_primary(node);
                 }
