@@ -52,9 +52,13 @@ impl<'a> Member<'a> {
         role.map_err(|why| format!("the role command fails: {why}"))
     }
 
+    pub(crate) fn can_step_down(&self) -> bool {
+        !self.commands.step_down.is_empty()
+    }
+
     /// Whether it has to step down. A database that is down leads nothing, and a step may mend it.
     pub(crate) async fn must_step_down(&self) -> Result<bool, String> {
-        if self.commands.step_down.is_empty() {
+        if !self.can_step_down() {
             return Ok(false);
         }
         match self.role().await {

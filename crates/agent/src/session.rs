@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use quorate_client::api::{AgentView, ApiErrorKind};
 use quorate_client::{
-    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, ROLE_LABEL, Revision, Session,
-    SessionOptions, StepOutcome,
+    Client, Error, ErrorKind, FencingToken, NodeHealth, NodeName, ROLE_LABEL, Revision,
+    STEPS_DOWN_LABEL, Session, SessionOptions, StepOutcome,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -92,6 +92,9 @@ impl Agent {
         };
         let mut labels = config.labels.clone();
         if let Some(member) = Member::of(&config, &self.node) {
+            if member.can_step_down() {
+                labels.insert(STEPS_DOWN_LABEL.to_owned(), "true".to_owned());
+            }
             match member.role().await {
                 Ok(role) => drop(labels.insert(ROLE_LABEL.to_owned(), role)),
                 // Otherwise a broken command would go unnoticed, and the primary go first.

@@ -131,7 +131,7 @@ fn hint_of_client(error: &ClientError) -> Option<&'static str> {
             "nothing was done: try again later. `quorate status` shows overload and short memory, `quorate overload` the rate limits"
         }
         Api::PermissionDenied => {
-            "use a certificate (--cert, --key) or a user (--user; QUORATE_PASSWORD) that may do this; `quorate access list` shows who may do what"
+            "use a certificate (--cert, --key) or a user (--user; QUORATE_PASSWORD) that may do this; `quorate access list` shows who may do what. For nodes and operations, a role for all prefixes that the nodes serve is enough"
         }
         Api::NeedsApproval => {
             "do not repeat it: `quorate approvals list` shows what waits, and others `approve` it"

@@ -146,8 +146,9 @@ impl Leadership {
 
     /// Reports that the elected contender, or the chosen successor, has caught up to `position`.
     ///
-    /// The leader of a freshest group also calls it once after the group's first write. From then
-    /// on, no poll takes an empty node for a follower that has nothing to copy.
+    /// The leader of a freshest group also calls it with 0 when a contender joins before the first
+    /// write, and once after that write. So a poll tells an empty node from a follower that has
+    /// nothing to copy.
     pub fn ready(&self, position: Position) -> Reported {
         self.report(Report::Ready { position })
     }

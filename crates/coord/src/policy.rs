@@ -76,7 +76,13 @@ impl Policy<'_> {
                 }
                 None => match self.node_scope(&envelope.command) {
                     Some(scope) if scope.allows(self.roles, caller, Action::UpdateGroup) => Ok(()),
-                    // The refusal names no prefix, since that may be another team's.
+                    // The refusal names no prefix that the caller cannot see.
+                    Some(scope) if scope.allows(self.roles, caller, Action::View) => {
+                        let lacks = |on: &&str| {
+                            (self.roles.allow(caller, Action::UpdateGroup, Some(on))).is_err()
+                        };
+                        Err(denied(caller, action, scope.prefixes().find(lacks)))
+                    }
                     _ => self.roles.allow(caller, action, Some(on)),
                 },
             },

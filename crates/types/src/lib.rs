@@ -35,8 +35,8 @@ pub use operation::{
     StepOrder, StepPlace, StepResult,
 };
 pub use pacing::{
-    MaintenanceWindow, NodeHealth, OperationPacing, PRIMARY_ROLE, ROLE_LABEL, StepOutcome,
-    StepReport,
+    MaintenanceWindow, NodeHealth, OperationPacing, PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL,
+    StepOutcome, StepReport,
 };
 pub use payload::Payload;
 pub use replica::{

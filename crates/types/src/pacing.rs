@@ -6,6 +6,8 @@ use crate::WallTime;
 
 /// The label by which an agent tells the role of a database that elects its own primary.
 pub const ROLE_LABEL: &str = "role";
+/// The label of an agent that has its database step down before a step that drains.
+pub const STEPS_DOWN_LABEL: &str = "steps-down";
 /// The value of [`ROLE_LABEL`] for which a node counts as a leader.
 pub const PRIMARY_ROLE: &str = "primary";
 

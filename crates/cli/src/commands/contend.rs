@@ -113,8 +113,13 @@ impl ContendArgs {
                 code = stop.next() => return Ok(code),
             };
             is_first = false;
+            let positions = Positions {
+                command: self.position_command.clone(),
+                client: client.clone(),
+                session: session.clone(),
+            };
             let over = self
-                .with_session(&session, events, &mut standing, &mut stop)
+                .with_session(&positions, events, &mut standing, &mut stop)
                 .await;
             let cause = match over {
                 Ok(Over::SessionLost(cause)) => cause,
@@ -165,11 +170,12 @@ impl ContendArgs {
     /// Contends in all groups, until no group is left or the session ends.
     async fn with_session(
         &self,
-        session: &Session,
+        positions: &Positions,
         mut events: SessionEvents,
         standing: &mut Standing,
         stop: &mut StopSignals,
     ) -> anyhow::Result<Over> {
+        let session = &positions.session;
         if self.ttl < session.ttl_min_safe() {
             let safe = session.ttl_min_safe();
             crate::output::note(format!(
@@ -188,7 +194,7 @@ impl ContendArgs {
         standing.has_stood = true;
         let mut runs = Runs::new(&self.command, self.margins.of(self.ttl)?);
         let over = tokio::select! {
-            over = self.follow(session, &mut events, &mut runs, standing, stop) => over,
+            over = self.follow(positions, &mut events, &mut runs, standing, stop) => over,
             never = self.await_roles(session, denied) => match never {},
         };
         // In any case: no COMMAND outlives its leadership, and no leadership its COMMAND.
@@ -276,7 +282,7 @@ impl ContendArgs {
 
     async fn follow(
         &self,
-        session: &Session,
+        positions: &Positions,
         events: &mut SessionEvents,
         runs: &mut Runs,
         standing: &mut Standing,
@@ -286,10 +292,7 @@ impl ContendArgs {
         // Releases wait for the servers in their own tasks: other guards need new deadlines
         // meanwhile.
         let mut partings: JoinSet<Result<(), Error>> = JoinSet::new();
-        let positions = Positions {
-            command: self.position_command.clone(),
-            session: session.clone(),
-        };
+        let session = &positions.session;
         while !(standing.groups.is_empty() && partings.is_empty()) {
             let ended = tokio::select! {
                 event = events.next() => match event {

@@ -43,7 +43,7 @@ impl State {
         let mut ended = Vec::new();
         for key in keys {
             if self.sessions.live(*key).is_some() {
-                self.group_writer().note_voters_of(key.id);
+                self.group_writer().note_voters_of(key.id, cause);
                 ended.push(self.sessions.end(cx, key.id, cause));
             }
         }

@@ -395,17 +395,21 @@ fn move_of(writer: &AuditWriter<'_>, event: &Event) -> Option<Move> {
         Phase::Active if !led => Moved::Began {
             token: tenure.token,
         },
-        // A holder that obeys a revocation has not left of its own accord.
+        // A holder that obeys a revocation, or is replaced as sick, has not left of its own accord.
         Phase::Vacant
-            if *from == Phase::Revoking
+            if matches!(from, Phase::Revoking | Phase::Draining)
                 && *cause == Cause::Released
                 && writer.now.has(Rule::AuditRevocationCause) =>
         {
             let group = writer.groups.get(&tenure.key.group);
-            let cause = group.map_or(Cause::Deleted, |group| {
+            let gone = match from {
+                Phase::Revoking => Cause::Deleted,
+                _ => *cause,
+            };
+            let cause = group.map_or(gone, |group| {
                 let mut history = group.history.iter();
                 let past = history.find(|past| past.number == tenure.key.number);
-                past.and_then(|past| past.revoked_for).unwrap_or(*cause)
+                past.map_or(*cause, |past| past.revoked_for.unwrap_or(past.cause))
             });
             Moved::Ended { cause }
         }

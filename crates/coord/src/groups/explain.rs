@@ -62,6 +62,8 @@ pub enum Exclusion {
     },
     /// Its copy is not in the shard's replica set.
     NotAMember,
+    /// The shard's leader has reported that its copy lags.
+    Lagging,
     /// A step of an operation needs its node to follow in this group.
     InStep,
     /// Its user lacks the role for this group, or it has no user yet.
@@ -152,6 +154,7 @@ impl GroupReader<'_> {
                 node: facts.name().clone(),
                 priority: facts.contender.priority,
                 excluded: match contest.bid(facts.session, purpose) {
+                    Some(_) if !facts.may(Purpose::CatchUp) => Some(Exclusion::Lagging),
                     Some(bid) => judged(group, &bid, holder.as_ref()),
                     None => facts
                         .obstacle(purpose)

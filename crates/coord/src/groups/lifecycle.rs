@@ -259,9 +259,13 @@ impl GroupWriter<'_> {
             && self.reader().has_agents(self.groups.by_id(id));
         let ended = self.transition(cx, id, Phase::Vacant, cause, |group| {
             let tenure = group.tenure.take().expect("only a tenure can end");
-            record(group, &tenure, now, cause, position);
-            let is_sick = group.is_pending(PendingKind::Unhealthy)
-                || tenure.revoked_for == Some(Cause::Failed);
+            let is_asked_to_go = group.is_pending(PendingKind::Unhealthy);
+            let is_sick = is_asked_to_go || tenure.revoked_for == Some(Cause::Failed);
+            let shown = match cause {
+                Cause::Released if is_asked_to_go && tenure.revoked_for.is_none() => Cause::Failed,
+                _ => cause,
+            };
+            record(group, &tenure, now, shown, position);
             if tenure.activated_at.is_some() {
                 let mut known = group.required;
                 if cause == Cause::Released {

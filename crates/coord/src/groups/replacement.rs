@@ -41,10 +41,11 @@ impl GroupReader<'_> {
         }
     }
 
-    /// Whether a node's health command fails, at a level that acts on that.
+    /// Whether a node's health command fails, at a level that acts on that. The last result of an
+    /// agent that is gone may be outdated.
     pub(crate) fn is_failing(&self, node: &NodeName) -> bool {
         self.now.has(Rule::SickHoldersAreReplaced)
-            && self.nodes.agents.knows(node)
+            && self.nodes.agents.present_on(node).is_some()
             && self.nodes.facts(node).condition == Condition::Failing
     }
 

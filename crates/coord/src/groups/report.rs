@@ -133,8 +133,13 @@ impl GroupWriter<'_> {
     ) -> Result<(), Rejection> {
         let group = self.groups.by_id(id);
         match group.phase {
-            // The report was repeated after a reconnect, or tells of the first write.
-            Phase::Active => Ok(()),
+            // The report tells whether the group has writes, or was repeated after a reconnect.
+            Phase::Active => {
+                if position == Position(0) {
+                    self.note_no_writes(id);
+                }
+                Ok(())
+            }
             Phase::Preparing => {
                 if let Some(required) = group.required.filter(|required| position < *required) {
                     let node = group.holder_node().expect("a preparing tenure has a node");

@@ -29,7 +29,10 @@ pub(super) enum Origin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Turnover {
     token: FencingToken,
-    first: ClusterTime,
+    /// When the group was last known to have no writes. Who left earlier took none along.
+    empty_at: ClusterTime,
+    /// The first departure since then.
+    first: Option<ClusterTime>,
     last: ClusterTime,
     /// Whether any contender had a name that it keeps.
     has_names: bool,
@@ -65,7 +68,9 @@ impl GroupReader<'_> {
         let since = facts.contender.since;
         // One that joined after another had left may be that one, wiped. In time it has caught up.
         let has_followed = |turnover: &Turnover| {
-            since < turnover.first || since.plus_ms(VOTER_AWAY_MS) <= turnover.last
+            since <= turnover.empty_at
+                || turnover.first.is_some_and(|first| since < first)
+                || since.plus_ms(VOTER_AWAY_MS) <= turnover.last
         };
         if is_ephemeral(&facts)
             && turnover.is_none_or(|turnover| !turnover.has_names)
@@ -81,29 +86,53 @@ impl GroupReader<'_> {
 }
 
 impl GroupWriter<'_> {
-    fn may_lack_writes(&self, group: &Group) -> bool {
+    fn counts_by_copy(&self, group: &Group) -> bool {
         self.now.has(Rule::EmptyAnswersCountByCopy)
             && group.is_freshest()
             && !self.shards.has_replica_set(group.id)
+    }
+
+    fn may_lack_writes(&self, group: &Group) -> bool {
+        self.counts_by_copy(group)
             && (self.groups.poll_memory(group.id)).is_none_or(|memory| !memory.has_seen_data)
     }
 
-    /// Call it before a contender leaves a led group, and before the tenure ends.
-    pub(super) fn note_departure(&mut self, id: GroupId) {
-        let (group, now) = (self.groups.by_id(id), self.now.time);
-        if !self.may_lack_writes(group) {
-            return;
-        }
-        let known = self.groups.turnovers.0.get(&id);
+    /// The turnover of a led group's tenure so far.
+    fn turnover(&self, group: &Group) -> Turnover {
+        let known = self.groups.turnovers.0.get(&group.id);
         let known = known.filter(|known| known.token == group.token_last);
-        let turnover = Turnover {
+        let activated_at = group.tenure.as_ref().and_then(|tenure| tenure.activated_at);
+        Turnover {
             token: group.token_last,
-            first: known.map_or(now, |known| known.first),
-            last: now,
+            empty_at: known.map_or(activated_at.unwrap_or_default(), |known| known.empty_at),
+            first: known.and_then(|known| known.first),
+            last: self.now.time,
             has_names: known.is_some_and(|known| known.has_names)
                 || (self.reader().contenders(group)).any(|facts| !is_ephemeral(&facts)),
-        };
-        self.groups.turnovers.0.insert(id, turnover);
+        }
+    }
+
+    /// Call it before a contender leaves a led group, and before the tenure ends. The contender may
+    /// have been gone since `left_at`.
+    pub(super) fn note_departure(&mut self, id: GroupId, left_at: ClusterTime) {
+        let group = self.groups.by_id(id);
+        if self.may_lack_writes(group) {
+            let mut turnover = self.turnover(group);
+            turnover.first = Some(turnover.first.map_or(left_at, |first| first.min(left_at)));
+            self.groups.turnovers.0.insert(id, turnover);
+        }
+    }
+
+    /// The active holder is at position 0, so no contender lacks anything.
+    pub(super) fn note_no_writes(&mut self, id: GroupId) {
+        let group = self.groups.by_id(id);
+        if self.counts_by_copy(group) {
+            let mut turnover = self.turnover(group);
+            (turnover.empty_at, turnover.first) = (self.now.time, None);
+            self.groups.turnovers.0.insert(id, turnover);
+            // At level 3, a full answer at 0 has set it.
+            self.groups.poll_memory_mut(id).has_seen_data = false;
+        }
     }
 
     /// A contender has named a position above 0. From here on, an answer at 0 is of an empty disk.

@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use quorate_types::{ClusterTime, ElectionPolicy, NodeName, PollAnswer, Revision, SessionId};
+use quorate_types::{
+    Cause, ClusterTime, ElectionPolicy, NodeName, PollAnswer, Revision, SessionId,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
@@ -209,6 +211,10 @@ impl GroupWriter<'_> {
     /// Records the contenders of a led group. Call it before one leaves, and before the tenure
     /// ends.
     pub(super) fn note_voters(&mut self, id: GroupId) {
+        self.note_voters_until(id, self.now.time);
+    }
+
+    fn note_voters_until(&mut self, id: GroupId, left_at: ClusterTime) {
         let group = self.groups.by_id(id);
         let tenure = group.tenure.as_ref();
         let is_led = tenure.is_some_and(|tenure| tenure.activated_at.is_some());
@@ -224,15 +230,19 @@ impl GroupWriter<'_> {
         let memory = self.groups.poll_memory_mut(id);
         memory.note_contenders(nodes, now);
         memory.changed = revision;
-        self.note_departure(id);
+        self.note_departure(id, left_at);
     }
 
     /// Records the contenders of each group that a session is about to leave.
-    pub(crate) fn note_voters_of(&mut self, session: SessionId) {
+    pub(crate) fn note_voters_of(&mut self, session: SessionId, cause: Cause) {
+        // The process of an expired session has been silent for a TTL.
+        let expired = (self.sessions.get(session)).filter(|_| cause == Cause::Expired);
+        let silent_ms = expired.map_or(0, |session| session.ttl_ms);
+        let left_at = ClusterTime(self.now.time.0.saturating_sub(silent_ms));
         let seat = self.groups.derived.seats.get(&session);
         if let Some(seat) = seat.filter(|_| self.now.has(Rule::CountedPolls)) {
             for id in seat.contending.clone().iter() {
-                self.note_voters(id);
+                self.note_voters_until(id, left_at);
             }
         }
     }

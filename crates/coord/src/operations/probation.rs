@@ -1,9 +1,10 @@
 //! Keeps a version that crashes soon after its start from spreading
 //! (docs/guides/operations.md#probation).
 //!
-//! A node on probation must stay well for the operation's `settle_ms` before another is taken. All
-//! nodes get the same version, so only the first is on probation in any case, and the others once
-//! they fail. Waiting after each would cost a large service hours.
+//! A node on probation must stay well for the operation's `settle_ms` before another is taken.
+//! Waiting after each would cost a large service hours, and the first alone proves little: it may
+//! be an arbiter. So the first, second, fourth and so on are on probation, and the others once they
+//! fail.
 
 use quorate_types::{ClusterTime, NodeHealth, NodeName, OperationNumber};
 
@@ -41,7 +42,7 @@ impl<'a> OperationReader<'a> {
 }
 
 impl OperationWriter<'_> {
-    /// Call it before a step is done. The first node to run each command goes on probation.
+    /// Call it before a step is done. Nodes are counted for each command.
     pub(super) fn begin_probation(&mut self, number: OperationNumber, at: usize) {
         let operation = &self.operations.by_number[&number];
         let planned = operation.planned_at(at);
@@ -49,17 +50,18 @@ impl OperationWriter<'_> {
         let Some(node) = node.filter(|_| operation.watches_nodes() && may_restart(planned)) else {
             return;
         };
-        let has_forerunner = (operation.plan.steps().zip(&operation.steps)).any(|(other, step)| {
+        let forerunners = (operation.plan.steps().zip(&operation.steps)).filter(|(other, step)| {
             let is_excluded = |node| operation.progress.excluded.contains(node);
             step.phase == StepPhase::Done
                 && other.run == planned.run
                 && !step.node.as_ref().is_some_and(is_excluded)
         });
+        let is_watched = (forerunners.count() + 1).is_power_of_two();
         // Without either, a crash would not show however long we waited.
         let known = self.operations.agents.known_on(&node);
         let is_observed = self.sessions.session_of(&node).is_some()
             || known.is_some_and(|known| known.health != NodeHealth::Unchecked);
-        if !has_forerunner && is_observed {
+        if is_watched && is_observed {
             self.put_on_probation(number, node);
         }
     }

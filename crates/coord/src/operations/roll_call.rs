@@ -7,9 +7,7 @@
 use std::collections::BTreeSet;
 
 use imbl::OrdMap;
-use quorate_types::{
-    ClusterTime, NodeHealth, NodeName, OperationNumber, OperationStep, Revision, SessionId,
-};
+use quorate_types::{ClusterTime, NodeName, OperationNumber, OperationStep, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::level::Rule;
@@ -123,18 +121,17 @@ impl<'a> OperationReader<'a> {
         nodes
     }
 
-    /// What a node has to show. A health check speaks for its service too.
+    /// What a node has to show. A health check may not look at the process with the session.
     fn evidence_from(&self, node: &NodeName) -> Vec<(SessionId, Evidence)> {
         let agents = &self.operations.agents;
         let agent = agents.present_on(node).map(|agent| agent.session);
         let known = agent.and(agents.known_on(node));
         let answers = known.is_some_and(|known| known.service_start > Revision::ZERO);
-        let checks = answers && known.is_some_and(|known| known.health != NodeHealth::Unchecked);
         let of_agent = match answers {
             true => Evidence::Offer,
             false => Evidence::KeepAlives,
         };
-        let service = (self.sessions.session_of(node)).filter(|id| !checks && Some(*id) != agent);
+        let service = (self.sessions.session_of(node)).filter(|id| Some(*id) != agent);
         let of_service = service.map(|id| (id, Evidence::KeepAlives));
         let of_agent = agent.map(|id| (id, of_agent));
         of_agent.into_iter().chain(of_service).collect()

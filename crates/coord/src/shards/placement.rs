@@ -44,6 +44,8 @@ pub(crate) struct Placed {
     pub(crate) empty: Vec<usize>,
     /// Nodes that are loading it. Moving that for balance would throw their progress away.
     pub(crate) loading: Vec<usize>,
+    /// Nodes whose copy lags behind the leader.
+    pub(crate) lagging: Vec<usize>,
     /// Nodes whose copy has made no progress for too long.
     pub(crate) stalled: Vec<usize>,
     /// Nodes that cannot get it now.
@@ -160,7 +162,7 @@ pub(crate) fn place(places: &[Place], shards: &mut [Placed], replicas: usize, is
             let burden = |at: &usize| {
                 let node = shard.nodes[*at];
                 let (place, is_empty) = (&places[node], shard.empty.contains(&node));
-                let is_unfit = !place.is_open || place.is_flapping;
+                let is_unfit = !place.is_open || place.is_flapping || shard.lagging.contains(&node);
                 (place.is_lost, is_unfit, is_empty, plan.relative(node))
             };
             let most = (0..shard.nodes.len()).max_by_key(burden);
@@ -418,11 +420,14 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_are_away_or_empty_go_first_when_fewer_are_asked_for() {
+    fn replicas_that_are_away_empty_or_lagging_go_first_when_fewer_are_asked_for() {
         for unusable in 0..3 {
             let mut places = zones(3);
             let mut loading = placed(&places, 1);
-            let mut away = loading.clone();
+            let (mut away, mut lagging) = (loading.clone(), loading.clone());
+            lagging[0].lagging = vec![unusable];
+            place(&places, &mut lagging, 2, false);
+            assert!(!lagging[0].nodes.contains(&unusable));
             loading[0].empty = vec![unusable];
             place(&places, &mut loading, 2, false);
             places[unusable].is_open = false;

@@ -199,6 +199,10 @@ fn assignments(
                 .collect(),
             barred: on(|replica| replica.phase == ReplicaPhase::Leaving),
             empty: on(|replica| !replica.has_data()),
+            lagging: (shard.replicas.iter())
+                .filter(|replica| reader.groups.is_lagging(**id, &replica.node))
+                .filter_map(|replica| place_of(&replica.node))
+                .collect(),
             stalled: stalled.chain(queued).collect(),
             stays: shard.split_from.is_some(),
         }

@@ -5,6 +5,8 @@ use quorate_types::*;
 use super::world::{World, done, node_spec, plain};
 use crate::*;
 
+const TTL_MS: u64 = 1_000;
+
 struct Nodes {
     w: World,
     is_full: bool,
@@ -24,6 +26,7 @@ impl Nodes {
         let mut nodes = Self::new(is_full);
         let sessions = ["a", "b", "c"].map(|name| nodes.join(node_spec(name)));
         nodes.w.check("g", Phase::Active, Some(sessions[0]));
+        nodes.w.advance(TTL_MS);
         (nodes, sessions)
     }
 
@@ -71,6 +74,7 @@ fn group_without_writes_survives_one_leader_after_the_other() {
         let (mut nodes, [a, b, c]) = Nodes::led(is_full);
         assert!(nodes.fails_over(a, &[b, c]));
         let a = nodes.join(node_spec("a"));
+        nodes.w.advance(TTL_MS);
         let is_b = nodes.w.group("g").holder() == Some(b.id);
         let (leader, follower) = if is_b { (b, c) } else { (c, b) };
         assert!(nodes.fails_over(leader, &[a, follower]));
@@ -102,6 +106,23 @@ fn restarted_node_counts_once_it_has_followed_for_ten_minutes() {
     let (mut nodes, [a, b, c]) = Nodes::led(true);
     let b = nodes.restart(b, "b");
     nodes.w.advance(600_000);
+    assert!(nodes.fails_over(a, &[b, c]));
+}
+
+#[test]
+fn node_that_joins_while_the_leaders_session_runs_out_is_not_elected_at_zero() {
+    let mut nodes = Nodes::new(true);
+    let a = nodes.join(node_spec("a"));
+    nodes.w.advance(TTL_MS);
+    let b = nodes.join(node_spec("b"));
+    assert!(!nodes.fails_over(a, &[b]));
+}
+
+#[test]
+fn restarted_node_counts_once_the_leader_has_told_that_there_are_no_writes() {
+    let (mut nodes, [a, b, c]) = Nodes::led(true);
+    let (b, position) = (nodes.restart(b, "b"), Position(0));
+    nodes.w.report_done(a, "g", Report::Ready { position });
     assert!(nodes.fails_over(a, &[b, c]));
 }
 

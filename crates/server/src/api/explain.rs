@@ -159,6 +159,10 @@ pub(super) fn explain(
 fn sick_holder(state: &coord::State, group: &coord::Group) -> Option<String> {
     let sickness = state.group_reader().sickness(group);
     let what = match sickness.filter(|_| group.phase == Phase::Active)? {
+        coord::Sickness::Failing if state.group_reader().poll_would_wait(group) => {
+            "the holder's health command keeps failing; it is replaced once all followers are \
+             healthy, and enough for a poll. See `quorate op agents`"
+        }
         coord::Sickness::Failing => {
             "the holder's health command keeps failing; it is replaced once a healthy node can \
              take over. See `quorate op agents`"
@@ -312,6 +316,7 @@ fn excluded(exclusion: &coord::Exclusion, now: ClusterTime) -> String {
         coord::Exclusion::SessionRevoked => "its session is revoked".to_owned(),
         coord::Exclusion::NotAMember => "its copy is not in the replica set".to_owned(),
         coord::Exclusion::LacksRole => quorate_text::Message::LacksRole.render(),
+        coord::Exclusion::Lagging => "its copy lags behind the leader".to_owned(),
         coord::Exclusion::InStep => "a step of an operation needs it to follow".to_owned(),
         coord::Exclusion::Withdrawing => "it has withdrawn".to_owned(),
         coord::Exclusion::NotOpen {

@@ -122,6 +122,20 @@ impl World {
         })
     }
 
+    fn restart_copy(&mut self, copy: &Copy) -> Result<Copy, Violation> {
+        let session = copy.session;
+        self.commit(Command::CloseSession { session })?;
+        self.start_copy(copy.name.clone())
+    }
+
+    fn report_no_writes(&mut self, leader: &Copy) -> Verdict {
+        let group = self.state().group(&new_group());
+        let tenure = group.and_then(|group| group.tenure_key());
+        let (session, position) = (leader.session, Position(0));
+        let reports = vec![(tenure.expect("it leads"), Report::Ready { position })];
+        self.commit(Command::Report { session, reports })
+    }
+
     fn answer_poll(&mut self, copy: &Copy, is_full: bool) -> Verdict {
         let group = self.state().group(&new_group());
         let polled = group.filter(|group| group.phase == Phase::Polling);
@@ -157,14 +171,17 @@ impl World {
         }
         // The first one leads, and a majority has its write.
         let writes = self.random.u64(..2);
+        if self.random.bool() {
+            let restarted = self.random.usize(1..copies.len());
+            copies[restarted] = self.restart_copy(&copies[restarted])?;
+            self.report_no_writes(&copies[0])?;
+        }
         let holders = self.random.usize(copies.len() / 2 + 1..=copies.len());
         (copies.iter_mut().take(holders)).for_each(|copy| copy.writes = writes);
         let (leader, mut is_intact) = (copies.remove(0), true);
         for copy in &mut copies {
             if writes > 0 && self.random.bool() {
-                let session = copy.session;
-                self.commit(Command::CloseSession { session })?;
-                (*copy, is_intact) = (self.start_copy(copy.name.clone())?, false);
+                (*copy, is_intact) = (self.restart_copy(copy)?, false);
             }
         }
         let session = leader.session;

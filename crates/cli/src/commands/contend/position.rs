@@ -4,21 +4,26 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_client::api::Freshness;
 use quorate_client::{
-    DataPosition, FencingToken, Leadership, PollAnswer, Position, ReplicaReport, Session,
-    SessionEvent,
+    Client, DataPosition, ElectionPolicy, FencingToken, Leadership, PollAnswer, Position,
+    ReplicaReport, Session, SessionEvent,
 };
+use tokio::time::Instant;
 
 /// How long the command may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a leader asks for its position, while that is 0.
 const FIRST_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+/// How often it repeats that there are no writes, since servers below feature level 4 ignore that.
+const NO_WRITES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Answers polls and preparations. Without a command the position is 0.
 #[derive(Clone)]
 pub(super) struct Positions {
     pub(super) command: Option<String>,
+    pub(super) client: Client,
     pub(super) session: Session,
 }
 
@@ -31,9 +36,7 @@ impl Positions {
                 (leadership.clone(), false)
             }
             SessionEvent::Active { leadership, .. } => {
-                if let Some(command) = self.command.clone() {
-                    tokio::spawn(report_first_write(command, leadership.clone()));
-                }
+                tokio::spawn(self.clone().report_until_first_write(leadership.clone()));
                 return;
             }
             _ => return,
@@ -50,11 +53,45 @@ impl Positions {
         });
     }
 
-    async fn report(&self, leadership: &Leadership, is_poll: bool) -> anyhow::Result<()> {
-        let position = match &self.command {
-            Some(command) => run(command, leadership).await?,
-            None => DataPosition::default(),
+    async fn position(&self, leadership: &Leadership) -> anyhow::Result<DataPosition> {
+        match &self.command {
+            Some(command) => run(command, leadership).await,
+            None => Ok(DataPosition::default()),
+        }
+    }
+
+    /// Tells the servers when a contender has joined a group without writes, and of the first write
+    /// (docs/internals/groups.md#groups-without-writes).
+    async fn report_until_first_write(self, leadership: Leadership) {
+        let (mut told, mut told_at) = (Vec::new(), Instant::now());
+        let freshness = Freshness {
+            stale_ok: true,
+            ..Freshness::default()
         };
+        while leadership.valid_until().is_some() {
+            tokio::time::sleep(FIRST_WRITE_INTERVAL).await;
+            let Ok(found) = (self.client.get_group_at(leadership.group(), freshness)).await else {
+                continue;
+            };
+            if found.group.spec.policy == ElectionPolicy::Priority {
+                return;
+            }
+            let Ok(DataPosition { offset, .. }) = self.position(&leadership).await else {
+                continue;
+            };
+            let sessions: Vec<_> = found.contenders.iter().map(|it| it.session).collect();
+            let is_due = offset > 0 || sessions != told || told_at.elapsed() > NO_WRITES_INTERVAL;
+            if is_due && leadership.ready(Position(offset)).await.is_ok() {
+                if offset > 0 {
+                    return;
+                }
+                (told, told_at) = (sessions, Instant::now());
+            }
+        }
+    }
+
+    async fn report(&self, leadership: &Leadership, is_poll: bool) -> anyhow::Result<()> {
+        let position = self.position(leadership).await?;
         if !is_poll {
             drop(leadership.ready(Position(position.offset)));
             return Ok(());
@@ -71,22 +108,6 @@ impl Positions {
         }
         drop(leadership.polled(Position(position.offset)));
         Ok(())
-    }
-}
-
-/// Tells the servers once that the group has data, so that they count no empty node's answer.
-async fn report_first_write(command: String, leadership: Leadership) {
-    loop {
-        tokio::time::sleep(FIRST_WRITE_INTERVAL).await;
-        if leadership.valid_until().is_none() {
-            return;
-        }
-        if let Ok(position) = run(&command, &leadership).await
-            && position.offset > 0
-            && leadership.ready(Position(position.offset)).await.is_ok()
-        {
-            return;
-        }
     }
 }
 

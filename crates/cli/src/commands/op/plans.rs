@@ -6,7 +6,7 @@ use futures_util::{StreamExt, stream};
 use quorate_client::api::{AgentDetail, ReplicaStatus};
 use quorate_client::{
     Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, PRIMARY_ROLE,
-    ROLE_LABEL, StepCondition, StepPlace,
+    ROLE_LABEL, STEPS_DOWN_LABEL, StepCondition, StepPlace,
 };
 use quorate_types::FeatureLevel;
 
@@ -155,7 +155,7 @@ pub(super) async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Resu
                 }
                 if step.after == StepCondition::Drained
                     && !agent.has_session
-                    && !agent.view.labels.contains_key(ROLE_LABEL)
+                    && !agent.view.labels.contains_key(STEPS_DOWN_LABEL)
                     && agent.unavailable.is_none()
                 {
                     undrained.insert(node);

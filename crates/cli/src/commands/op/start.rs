@@ -192,7 +192,10 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         return preview(context, &plan, &pacing);
     }
     let level = checked?.0;
-    if level < 4 && std::mem::take(&mut paced.settle_ms) > 0 && pacing.settle.is_some() {
+    let lacks_probation = level < 4 && std::mem::take(&mut paced.settle_ms) > 0;
+    if lacks_probation && pacing.settle.is_none() {
+        output::note("note: below feature level 4 there are no roll calls and no probation");
+    } else if lacks_probation {
         let failure = Failure::usage(format!(
             "--settle needs feature level 4, and the servers have {level}"
         ));

@@ -118,7 +118,7 @@ fn a_node_that_stays_silent_pauses_the_operation_and_frees_the_steps_node() {
 }
 
 #[test]
-fn only_the_first_node_and_one_that_fails_have_to_stay_well() {
+fn the_first_two_nodes_and_one_that_fails_have_to_stay_well() {
     let mut store = Store::with_checks();
     // The budget has room for a crashed node, so only its probation holds the next step.
     let number = store.roll_with(30_000, 2);
@@ -132,10 +132,12 @@ fn only_the_first_node_and_one_that_fails_have_to_stay_well() {
     store.check(0, NodeHealth::Passing);
     assert!(store.waits(number, 1).contains("stay well for 30 s"));
     store.world.advance(30_000);
-    for step in [1, 2] {
-        store.clear();
-        assert_eq!(store.finish(), step);
-    }
+    store.clear();
+    assert_eq!(store.finish(), 1);
+    assert!(store.waits(number, 2).contains("stay well for 30 s"));
+    store.world.advance(30_000);
+    store.clear();
+    assert_eq!(store.finish(), 2);
     assert!(store.is_over(number));
 }
 
