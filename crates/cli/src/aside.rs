@@ -43,13 +43,7 @@ impl Kind {
 
     /// Refuses a regular file that is neither empty nor of this kind.
     pub(crate) fn check_replaceable(self, file: &Path) -> Result<(), Failure> {
-        let mut start = Vec::new();
-        if file.is_file() {
-            std::fs::File::open(file)
-                .and_then(|found| found.take(START_BYTES).read_to_end(&mut start))
-                .map_err(|error| Failure::unreadable(file, error))?;
-        }
-        match self.may_begin_with(&start) {
+        match self.may_begin_with(&start_of(file)?) {
             true => Ok(()),
             false => Err(irreplaceable(
                 file,
@@ -57,6 +51,17 @@ impl Kind {
             )),
         }
     }
+}
+
+/// The first bytes of a regular file.
+pub(crate) fn start_of(file: &Path) -> Result<Vec<u8>, Failure> {
+    let mut start = Vec::new();
+    if file.is_file() {
+        std::fs::File::open(file)
+            .and_then(|found| found.take(START_BYTES).read_to_end(&mut start))
+            .map_err(|error| Failure::unreadable(file, error))?;
+    }
+    Ok(start)
 }
 
 /// The refusal to replace a file because of what it `has`.
@@ -95,7 +100,10 @@ impl Aside {
         let mut aside = file.as_os_str().to_owned();
         aside.push(".part");
         let aside = PathBuf::from(aside);
-        kind.check_replaceable(&aside)?;
+        // A power cut can leave zeros in place of what was not synced.
+        if start_of(&aside)?.iter().any(|byte| *byte != 0) {
+            kind.check_replaceable(&aside)?;
+        }
         let out = create_locked(&aside).map_err(unwritable)?;
         Ok(Self {
             names: Some((aside, file)),

@@ -133,6 +133,8 @@ struct Inner {
     /// The server that answered last: the next call starts there.
     preferred: AtomicUsize,
     seen_time: quorate_wire::SeenTime,
+    /// Set once the endpoints have told their identities.
+    surveyed: tokio::sync::OnceCell<()>,
     options: ClientOptions,
 }
 
@@ -187,6 +189,7 @@ impl Client {
                 servers,
                 preferred,
                 seen_time: quorate_wire::SeenTime::default(),
+                surveyed: tokio::sync::OnceCell::new(),
                 options,
             }),
             login: None,
@@ -229,6 +232,7 @@ impl Client {
         at: usize,
         traffic: Traffic,
     ) -> Result<ApiClient, ApiError> {
+        self.choose_cluster().await?;
         let api = self.api(at, traffic);
         let Some(login) = self.login() else {
             return Ok(api);

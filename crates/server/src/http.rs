@@ -37,8 +37,8 @@ use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use quorate_replica::admission::{Source, Use};
 use quorate_types::{Action, GroupName, Principal};
+use quorate_wire::PolledLast;
 use quorate_wire::api::{ApiError, Phase};
-use quorate_wire::{IDENTITY_HEADER, PolledLast};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -131,7 +131,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             self.connection.send_away(false);
         }
         let is_stream = policy.has(Tag::StreamsRequests);
-        let expected = request.headers().get(&IDENTITY_HEADER).cloned();
+        let expected = identity::expected_by(request.headers(), policy).cloned();
         let asked = expected.as_ref().map(|_| Arc::clone(&routes.api));
         // Boxed here, or each layer around it would copy its large future.
         let handler = move |request: Request<Body>| {

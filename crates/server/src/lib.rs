@@ -47,7 +47,7 @@ pub use data::rescued_log::RescuedLog;
 pub use data::saved::{Restored, Saved, SavedError, SavedSummary};
 pub use entry_label::EntryLabel;
 pub use policy::{Needs, json_paths, permissions};
-pub use quorate_storage::{BackupCheck, past_owner, read_kept};
+pub use quorate_storage::{BackupCheck, backup_identity, past_owner, read_kept};
 pub use server::{Listeners, RunningServer, Server, StartError};
 pub use stop::StopReason;
 pub use threads::step::RoleView;

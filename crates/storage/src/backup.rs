@@ -6,14 +6,21 @@
 //! ```
 //! Little endian. The zeros and the checksum at the end let etcd's tools accept such a file: they
 //! expect whole pages, followed by a checksum of 32 bytes.
+//!
+//! If the cluster has an identity, the zstd data begin with a skippable frame that holds it as a
+//! u128. So the start of a file tells whose it is, and decoders pass over that.
 
 use std::io::{self, Write};
+
+use quorate_types::ClusterIdentity;
 
 const MAGIC: &[u8; 8] = b"QRTBACK1";
 const HEADER: usize = 24;
 const PAGE: usize = 512;
 const CHECKSUM: usize = 32;
 const LEVEL: i32 = 1;
+/// The magic number and the length of the skippable frame.
+const IDENTITY_FRAME: &[u8; 8] = b"\x50\x2a\x4d\x18\x10\0\0\0";
 
 /// Why a file is not a usable backup.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +77,7 @@ impl<W: Write> Write for Tally<W> {
 /// twice, and must write the same each time.
 pub struct BackupWriter<F> {
     snapshot: F,
+    identity: Option<ClusterIdentity>,
     plain: usize,
     packed: usize,
 }
@@ -77,8 +85,13 @@ pub struct BackupWriter<F> {
 /// Returns the length before compression.
 fn compress(
     snapshot: impl Fn(&mut dyn Write) -> io::Result<()>,
-    to: impl Write,
+    identity: Option<ClusterIdentity>,
+    mut to: impl Write,
 ) -> io::Result<usize> {
+    if let Some(identity) = identity {
+        to.write_all(IDENTITY_FRAME)?;
+        to.write_all(&identity.0.to_le_bytes())?;
+    }
     let mut plain = Tally::new(zstd::Encoder::new(to, LEVEL)?);
     snapshot(&mut plain)?;
     plain.to.finish()?;
@@ -90,12 +103,13 @@ impl<F: Fn(&mut dyn Write) -> io::Result<()>> BackupWriter<F> {
     ///
     /// # Errors
     /// Those of `snapshot`.
-    pub fn new(snapshot: F) -> io::Result<Self> {
+    pub fn new(snapshot: F, identity: Option<ClusterIdentity>) -> io::Result<Self> {
         let mut packed = Tally::new(io::sink());
         Ok(Self {
-            plain: compress(&snapshot, &mut packed)?,
+            plain: compress(&snapshot, identity, &mut packed)?,
             packed: packed.bytes,
             snapshot,
+            identity,
         })
     }
 
@@ -113,7 +127,7 @@ impl<F: Fn(&mut dyn Write) -> io::Result<()>> BackupWriter<F> {
         content.write_all(MAGIC)?;
         content.write_all(&(self.plain as u64).to_le_bytes())?;
         content.write_all(&(self.packed as u64).to_le_bytes())?;
-        let plain = compress(&self.snapshot, &mut content)?;
+        let plain = compress(&self.snapshot, self.identity, &mut content)?;
         if (plain, content.bytes) != (self.plain, HEADER + self.packed) {
             return Err(io::Error::other(
                 "the snapshot changed while it was written",
@@ -129,11 +143,18 @@ impl<F: Fn(&mut dyn Write) -> io::Result<()>> BackupWriter<F> {
 ///
 /// # Errors
 /// The compressor's; none are expected.
-pub fn pack_backup(plain: &[u8]) -> io::Result<Vec<u8>> {
-    let writer = BackupWriter::new(|to| to.write_all(plain))?;
+pub fn pack_backup(plain: &[u8], identity: Option<ClusterIdentity>) -> io::Result<Vec<u8>> {
+    let writer = BackupWriter::new(|to| to.write_all(plain), identity)?;
     let mut bytes = Vec::with_capacity(writer.size_bytes());
     writer.write(&mut bytes)?;
     Ok(bytes)
+}
+
+/// The identity of the cluster whose backup begins with these bytes; it takes the first 48.
+#[must_use]
+pub fn backup_identity(start: &[u8]) -> Option<ClusterIdentity> {
+    let frame = start.get(HEADER..)?.strip_prefix(IDENTITY_FRAME)?;
+    Some(ClusterIdentity(u128::from_le_bytes(*frame.first_chunk()?)))
 }
 
 /// Verifies a backup and returns the snapshot in it.
@@ -235,7 +256,7 @@ mod tests {
     fn a_backup_gives_back_what_went_in() {
         for length in [0, 1, 700, 100_000] {
             let plain: Vec<u8> = (0..length).map(|n: u32| (n * 7) as u8).collect();
-            let bytes = pack_backup(&plain).unwrap();
+            let bytes = pack_backup(&plain, None).unwrap();
             assert_eq!(bytes.len() % PAGE, CHECKSUM);
             assert_eq!(unpack_backup(&bytes).unwrap(), plain);
         }
@@ -253,7 +274,7 @@ mod tests {
     #[test]
     fn a_backup_in_pieces_is_found_whole_or_not_as_the_whole_is() {
         let plain: Vec<u8> = (0..5_000_u32).map(|n| (n * n) as u8).collect();
-        let bytes = pack_backup(&plain).unwrap();
+        let bytes = pack_backup(&plain, None).unwrap();
         for length in [1, 7, 32, 33, 512, bytes.len()] {
             in_pieces(&bytes, length).unwrap();
             let longer = [&bytes[..], &[0]].concat();
@@ -275,7 +296,7 @@ mod tests {
 
     #[test]
     fn every_changed_byte_and_every_cut_is_found() {
-        let bytes = pack_backup(b"the state of a small cluster").unwrap();
+        let bytes = pack_backup(b"the state of a small cluster", None).unwrap();
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
@@ -288,5 +309,14 @@ mod tests {
             Err(BackupError::Length { .. })
         ));
         assert!(matches!(unpack_backup(b"bolt"), Err(BackupError::Foreign)));
+    }
+
+    #[test]
+    fn the_start_of_a_backup_names_its_cluster() {
+        for identity in [None, Some(ClusterIdentity(7))] {
+            let bytes = pack_backup(b"state", identity).unwrap();
+            assert_eq!(backup_identity(&bytes[..48]), identity);
+            assert_eq!(unpack_backup(&bytes).unwrap(), b"state");
+        }
     }
 }

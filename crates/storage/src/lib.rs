@@ -27,7 +27,9 @@ mod snapshot_file;
 mod snapshot_store;
 mod volume;
 
-pub use backup::{BackupCheck, BackupError, BackupWriter, pack_backup, unpack_backup};
+pub use backup::{
+    BackupCheck, BackupError, BackupWriter, backup_identity, pack_backup, unpack_backup,
+};
 pub use data_dir::{DataDir, Identity, past_owner};
 pub use disk::{Disk, DiskFile, OsDisk, OsFile, inherit_owner, read_kept};
 pub use error::{STATE_DIFFERS, StorageError};
@@ -38,7 +40,7 @@ pub use record_folder::{FileStamp, RECORD_FILE_BYTES, RecordFolder};
 pub use record_names::RecordNames;
 pub use record_reader::RecordReader;
 pub use record_tree::MISSING_HASH;
-pub use scrub::{Damage, Scrub};
+pub use scrub::{Damage, Scrub, newest_snapshot};
 pub use sim_disk::{FaultCounts, SimDisk, SimFile};
 pub use snapshot_store::{SnapshotMeta, SnapshotStore};
 pub use volume::belongs_to_volume;

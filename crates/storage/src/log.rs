@@ -344,8 +344,10 @@ impl<D: Disk> FileLog<D> {
         header: Header,
     ) -> Result<Self, StorageError> {
         let current = create_segment(&disk, options, header)?;
+        let reader = LogReader::new(disk.clone());
+        reader.closed().extend(closed.iter().map(|it| it.segment));
         Ok(Self {
-            reader: LogReader::new(disk.clone()),
+            reader,
             disk,
             options,
             closed,
@@ -459,6 +461,7 @@ impl<D: Disk> FileLog<D> {
         };
         let next = create_segment(&self.disk, self.options, header)?;
         let full = std::mem::replace(&mut self.current, next);
+        self.reader.closed().push(full.header.segment);
         self.closed.push_back(Closed {
             segment: full.header.segment,
             index_max: full.index_max,
@@ -476,10 +479,14 @@ impl<D: Disk> FileLog<D> {
             .is_some_and(|closed| closed.index_max <= self.durable.purged.0)
         {
             let closed = self.closed.pop_front().expect("just seen");
+            self.reader.closed().retain(|it| *it != closed.segment);
             let name = segment::file_name(closed.segment);
-            self.disk
-                .remove(&name)
-                .map_err(|e| StorageError::io("remove", &name, e))?;
+            match self.disk.remove(&name) {
+                Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
+                    return Err(StorageError::io("remove", &name, e));
+                }
+                _ => {}
+            }
             // Synced one by one, so that a crash never leaves a gap.
             self.disk
                 .sync_dir()

@@ -36,6 +36,17 @@ pub enum Damage {
     },
 }
 
+/// The newest snapshot in a directory.
+///
+/// # Errors
+/// [`StorageError`]: it cannot be read.
+pub fn newest_snapshot(snapshots: &impl Disk) -> Result<Option<SnapshotMeta>, StorageError> {
+    let names =
+        (snapshots.list()).map_err(|e| StorageError::io("list", "snapshot directory", e))?;
+    let metas = names.iter().map(|name| snapshot_store::parse_name(name));
+    Ok(metas.flatten().max())
+}
+
 /// One pass over all files.
 #[derive(Debug)]
 pub struct Scrub<D: Disk> {

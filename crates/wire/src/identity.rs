@@ -34,7 +34,7 @@ pub fn identity_value(identity: Option<ClusterIdentity>) -> HeaderValue {
     })
 }
 
-/// The cluster to which a client belongs: the one that it was given, or else the first to answer.
+/// The cluster to which a client belongs: the one that it was given, or else the first that it learns.
 #[derive(Debug)]
 pub struct ExpectedCluster {
     identity: SetOnce<(ClusterIdentity, HeaderValue)>,
@@ -64,6 +64,12 @@ impl ExpectedCluster {
         self.identity.wait().await.0
     }
 
+    /// Takes this identity, unless one is known.
+    pub fn learn(&self, identity: ClusterIdentity) {
+        let value = identity_value(Some(identity));
+        drop(self.identity.set((identity, value)));
+    }
+
     /// Learns from the answer of an endpoint, or refuses it. `sent` is the identity in the request.
     fn check<B>(
         &self,
@@ -88,8 +94,7 @@ impl ExpectedCluster {
         };
         let theirs: Option<ClusterIdentity> = value.to_str().ok().and_then(|it| it.parse().ok());
         if let Some(theirs) = theirs.filter(|_| !self.identity.initialized()) {
-            // Another answer may have been first.
-            drop(self.identity.set((theirs, identity_value(Some(theirs)))));
+            self.learn(theirs);
         }
         let Some(ours) = self.identity() else {
             return Ok(());

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_client::kv::revision_of;
-use quorate_server::{BackupCheck, Saved, SavedSummary, read_kept};
+use quorate_server::{BackupCheck, Saved, SavedSummary, backup_identity, read_kept};
 use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
 use serde::Serialize;
 
 use super::server::ServerArgs;
-use crate::aside::{Aside, Kind};
+use crate::aside::{Aside, Kind, irreplaceable, start_of};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::duration;
@@ -44,7 +44,7 @@ pub(crate) struct SnapshotArgs {
 enum Verb {
     /// Save the cluster's state, from one of its servers.
     Save {
-        /// File to write. It replaces only another snapshot, or an empty file.
+        /// File to write. It replaces only a snapshot of the same cluster, or an empty file.
         file: PathBuf,
     },
     /// Check a snapshot, and show what it contains.
@@ -154,6 +154,18 @@ struct Kept<'a> {
     kv_revision: u64,
 }
 
+/// A nightly job must not replace the last backup with one of the empty cluster that has taken the
+/// old one's place. `start` is how the new snapshot begins.
+fn check_same_cluster(file: &Path, start: &[u8]) -> Result<(), Failure> {
+    match backup_identity(&start_of(file)?) {
+        Some(old) if Some(old) != backup_identity(start) => {
+            let has = format!("a snapshot of another cluster, with the identity {old}");
+            Err(irreplaceable(file, &has))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Writes the state to the file as it arrives, because it may be larger than this machine's memory.
 async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
     let shown = file.display();
@@ -176,6 +188,9 @@ async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
         };
         let checked = check.take(&part.blob);
         checked.with_context(|| format!("check what was received for `{shown}`"))?;
+        if bytes == 0 {
+            check_same_cluster(file, &part.blob)?;
+        }
         let written = aside.out.write_all(&part.blob);
         written.with_context(|| format!("write `{shown}`"))?;
         bytes += part.blob.len() as u64;
@@ -244,7 +259,7 @@ struct Done {
 impl RestoreArgs {
     async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
-        let (saved, _) = read(&self.file)?;
+        let (mut saved, _) = read(&self.file)?;
         let summary = saved.summary();
         if let Some((found, expected)) = summary.identity.zip(context.identity())
             && found != expected
@@ -255,6 +270,7 @@ impl RestoreArgs {
             let hint = "nothing was done; check the file, and --cluster-identity";
             return Err(Failure::usage(message).with_hint(hint).into());
         }
+        let is_identified = context.identity().is_some_and(|it| saved.identify(it));
         let search = epoch::Search {
             file: &self.file,
             saved: &summary,
@@ -284,9 +300,13 @@ impl RestoreArgs {
         if let Some(remark) = remark {
             output::note(remark);
         }
-        if summary.identity.is_none() {
+        if is_identified {
             output::note(
-                "note: the snapshot has no cluster identity, so clients and agents that know one will refuse the restored cluster; see docs/reference/server.md#identity",
+                "note: the restored cluster has the given identity, and so feature level 4; give --cluster-identity to all members",
+            );
+        } else if summary.identity.is_none() {
+            output::note(
+                "note: the snapshot has no cluster identity, so clients and agents that know one will refuse the restored cluster; to keep it, restore with --cluster-identity (see docs/reference/server.md#identity)",
             );
         }
         if revoked > 0 {

@@ -241,3 +241,76 @@ fn a_restore_finds_the_epoch_of_a_running_server_and_of_a_former_directory() {
     assert!(said.err.contains("before` has run in epoch 5"), "{said:?}");
     assert!(said.ok().contains("epoch 6;"));
 }
+
+#[test]
+fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
+    let mut old = Cluster::single();
+    identity_of(&old);
+    let file = save(&old);
+    old.kill_server(0);
+    restore(&file, &old.moved(), &[]).ok();
+    let three = Cluster::prepare();
+    for n in 0..3 {
+        let mut command = quorate();
+        command.args(["snapshot", "restore", &file]);
+        let said = run(command.args(server_options(&three, n)));
+        assert!(said.ok().contains("epoch 2;"));
+    }
+    std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
+
+    let mut three = three.started(&[]);
+    three.kill_server(0);
+    three.kill_server(1);
+    eventually("the survivor has no leader", || {
+        let said = restore(&file, &three.moved(), &[]);
+        std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
+        said.err.contains("note: chose epoch 3").then_some(())
+    });
+}
+
+#[test]
+fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
+    let mut old = Cluster::of(1).started(&["--feature-level-max", "3"]);
+    eventually("level 3", || {
+        let status = old.run(&["status"]).out;
+        status.contains("feature level 3").then_some(())
+    });
+    let file = save(&old);
+    old.kill_server(0);
+    let (new, identity) = (old.moved(), ClusterIdentity(7));
+    restore(&file, &new, &[&format!("--cluster-identity={identity}")]).ok();
+    assert_eq!(identity_of(&new.started(&[])), identity);
+}
+
+#[test]
+fn a_backup_is_replaced_only_by_one_of_its_own_cluster() {
+    let mut old = Cluster::single();
+    identity_of(&old);
+    save(&old);
+    let file = save(&old);
+    let before = std::fs::read(&file).unwrap();
+    let said = found_again(&mut old, &[]).run(&["snapshot", "save", &file]);
+    said.fails(4, "a snapshot of another cluster");
+    assert_eq!(std::fs::read(&file).unwrap(), before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_client_takes_the_cluster_of_most_endpoints_and_refuses_a_tie() {
+    let (ours, other) = (Cluster::single(), Cluster::single());
+    let (identity, _) = (identity_of(&ours), identity_of(&other));
+    let endpoints = [other.endpoint(0), ours.endpoint(0), ours.endpoint(0)];
+    for _ in 0..10 {
+        let client = Client::lazy(&endpoints, ClientOptions::default()).unwrap();
+        client.list_nodes().await.unwrap();
+        assert_eq!(client.identity(), Some(identity));
+    }
+    let tied = endpoints[..2].join(",");
+    for command in [
+        &["kv", "get", "k"][..],
+        &["kv", "put", "k", "v"],
+        &["node", "list"],
+    ] {
+        let said = run(quorate().args(["--endpoints", &tied]).args(command));
+        said.fails(2, "the endpoints lead to different clusters");
+    }
+}

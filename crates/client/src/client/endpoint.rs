@@ -124,6 +124,12 @@ impl Endpoint {
         }
     }
 
+    /// A connection that ends with its last call.
+    pub(super) fn connect_once(&self) -> Result<ApiClient, ApiError> {
+        let options = self.lock().options.clone();
+        ApiClient::lazy(&self.address, &options)
+    }
+
     pub(super) fn note_answer(&self) {
         self.lock().has_answered = true;
     }

@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use quorate_types::ClusterIdentity;
+use quorate_wire::api::{ApiError, ApiErrorKind};
 use quorate_wire::{ApiClient, ExpectedCluster};
 
-use super::{ATTEMPT_MAX, Client, Traffic};
+use super::{ASK_NEXT_AFTER, ATTEMPT_MAX, Client, Traffic};
 use crate::backoff::Backoff;
 
 impl Client {
     /// The same client for the cluster with this identity alone, which `quorate status` shows.
-    /// Without one, a client stays with the first cluster that answers.
+    /// Without one, a client stays with the cluster of most of its endpoints.
     ///
     /// Endpoints of other clusters are passed over. If all are, calls fail with
     /// [`ApiErrorKind::OtherCluster`](crate::ApiErrorKind::OtherCluster), and sessions are lost.
@@ -34,6 +37,61 @@ impl Client {
     /// calls no server: other calls and sessions learn it.
     pub async fn learned_identity(&self) -> ClusterIdentity {
         self.cluster.known().await
+    }
+
+    /// Before the first call, takes the identity that most endpoints tell. The first answer may come
+    /// from an address that has passed to another cluster.
+    pub(crate) async fn choose_cluster(&self) -> Result<(), ApiError> {
+        if self.server_count() == 1 || self.identity().is_some() {
+            return Ok(());
+        }
+        let survey = || Box::pin(self.survey());
+        match self.inner.surveyed.get_or_try_init(survey).await {
+            Err(Some(error)) => Err(error),
+            // If no server answers, the call says why.
+            Ok(()) | Err(None) => Ok(()),
+        }
+    }
+
+    /// Fails without an error if no endpoint answers.
+    async fn survey(&self) -> Result<(), Option<ApiError>> {
+        let asked = (0..self.server_count()).map(|at| self.ask_identity(at));
+        let answers = FuturesUnordered::from_iter(asked);
+        let deadline = tokio::time::sleep(ASK_NEXT_AFTER.min(self.options().timeout / 4));
+        let mut answers = std::pin::pin!(answers.take_until(deadline));
+        let mut told = Vec::new();
+        let count = |told: &[_], identity| told.iter().filter(|it| **it == identity).count();
+        while let Some(answer) = answers.next().await {
+            told.extend(answer.ok());
+            if answer.is_ok_and(|identity| count(&told, identity) > self.server_count() / 2) {
+                break;
+            }
+        }
+        let known = || told.iter().flatten().copied();
+        let Some(most) = known().max_by_key(|it| count(&told, Some(*it))) else {
+            return if told.is_empty() { Err(None) } else { Ok(()) };
+        };
+        let is_tied = |it: &_| *it != most && count(&told, Some(*it)) == count(&told, Some(most));
+        if let Some(other) = known().find(is_tied) {
+            let message = format!(
+                "the endpoints lead to different clusters, with the identities {most} and {other}"
+            );
+            return Err(Some(ApiError::new(ApiErrorKind::OtherCluster, message)));
+        }
+        self.cluster.learn(most);
+        Ok(())
+    }
+
+    /// Asks on a connection of its own, so that a client does not stay connected to every server.
+    async fn ask_identity(&self, at: usize) -> Result<Option<ClusterIdentity>, ApiErrorKind> {
+        let endpoint = self.endpoint(at);
+        let found = ExpectedCluster::new(None, vec![endpoint.address.clone()]);
+        let api = endpoint.connect_once().map_err(|error| error.kind)?;
+        match api.expecting(&found, 0).contract(ATTEMPT_MAX).await {
+            Err(error) if error.kind == ApiErrorKind::Unreachable => Err(error.kind),
+            // Even a refusal has the identity.
+            _ => Ok(found.identity()),
+        }
     }
 
     pub(super) fn api(&self, at: usize, traffic: Traffic) -> ApiClient {

@@ -138,6 +138,7 @@ impl Kv {
         let mut tried = 0;
         let mut token_renewed = false;
         loop {
+            self.client.choose_cluster().await.map_err(Attempt::Api)?;
             let (address, api) = self.client.server(at);
             // Probe first: a write that was sent to a dead server must not be sent to another.
             let left = deadline.left(Instant::now());

@@ -222,6 +222,9 @@ impl Watcher {
     async fn follow(&mut self, at: usize) -> Ended {
         self.pending.clear();
         let client = self.kv.client.clone();
+        if let Err(error) = client.choose_cluster().await {
+            return Ended::Refused(Attempt::Api(error).of_read(&self.what));
+        }
         let (address, api) = client.server(at);
         let token = match self.kv.token(address, api.channel(), CONNECT_MAX).await {
             Ok(token) => token,

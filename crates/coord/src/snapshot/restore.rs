@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_record::Frontier;
 use quorate_text::Message;
-use quorate_types::{DriftBound, Revision};
+use quorate_types::{ClusterIdentity, DriftBound, Revision};
 
 use crate::apply::kv::Alarms;
 use crate::kv::group_key::GROUP_KEYS_PREFIX;
@@ -51,6 +51,18 @@ impl State {
             self.auth.raise(RESTORE_RAISE);
             self.access.raise_change_numbers();
         }
+    }
+
+    /// Gives a state without an identity this one, and the level that stores it. Says whether it
+    /// did: below level 3 the rise has effects, which only apply can make. Call it before
+    /// [`restored`](Self::restored).
+    pub fn identify_saved(&mut self, identity: ClusterIdentity) -> bool {
+        let may_rise = self.identity.is_none() && self.has(Rule::Planners);
+        if may_rise {
+            self.note_feature_level(Rule::ClusterIdentity.level());
+            self.identity = Some(identity);
+        }
+        may_rise
     }
 
     /// The first state of a new cluster that continues from this one.

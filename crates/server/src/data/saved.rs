@@ -182,7 +182,8 @@ impl Saved {
 
     pub(crate) fn pack(&self) -> Result<Vec<u8>, SavedError> {
         let plain = quorate_codec::encode_snapshot(&self.meta, &self.state);
-        quorate_storage::pack_backup(&plain).map_err(failed("pack the state for", Path::new("")))
+        quorate_storage::pack_backup(&plain, self.state.identity())
+            .map_err(failed("pack the state for", Path::new("")))
     }
 
     /// Summarizes the snapshot.
@@ -226,6 +227,12 @@ impl Saved {
     pub fn ttl_longest(&self) -> Duration {
         let of_locks = self.lease_ttls().filter(|it| *it <= LOCK_TTL_MAX);
         of_locks.fold(TTL_ASSUMED, Duration::max)
+    }
+
+    /// Gives a snapshot of feature level 3 the identity that its cluster drew later. Says whether it
+    /// did.
+    pub fn identify(&mut self, identity: ClusterIdentity) -> bool {
+        self.state.identify_saved(identity)
     }
 
     /// Creates a data directory from it for the configured server. Use the same file, epoch and

@@ -131,9 +131,11 @@ impl Etcd {
             last: LogPosition { term, index },
             configuration: Configuration::clone(&self.api.membership.borrow().configuration),
         };
+        let identity = version.state.identity();
         let snapshot =
             move |to: &mut dyn Write| quorate_codec::write_snapshot(&meta, &version.state, to);
-        let measured = run_admitted(MEASURING.acquire(), || BackupWriter::new(snapshot)).await;
+        let measure = move || BackupWriter::new(snapshot, identity);
+        let measured = run_admitted(MEASURING.acquire(), measure).await;
         let writer = (measured.expect("it is never closed")).map_err(|it| failed(&it))?;
         let (sender, mut receiver) = mpsc::channel(16);
         let mut chunks = Chunks {

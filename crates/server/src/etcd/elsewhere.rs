@@ -29,7 +29,7 @@ const NOT_SENT: &str = "there is no connection available";
 pub(super) enum Retries {
     /// It is not known to ask another server.
     Unknown,
-    /// Our SDK with several endpoints, which reads the error's kind.
+    /// It reads the error's kind: our SDK with several endpoints, or etcd's Go client for a read.
     ByKind,
     /// etcd's Go client, which reads the error's text. It waits until the deadline, if there is
     /// one.
@@ -41,6 +41,8 @@ impl Retries {
     pub(super) fn of(policy: &Policy, headers: &HeaderMap) -> Option<Self> {
         if policy.has(Tag::EtcdStream) || policy.kind == Kind::Waiter {
             None
+        } else if policy.kind == Kind::Read && headers.contains_key(&CLIENT_API_VERSION) {
+            Some(Self::ByKind)
         } else if headers.contains_key(&CLIENT_API_VERSION) {
             let timeout = crate::http::timeout_of(headers);
             Some(Self::ByText(

@@ -1,6 +1,6 @@
 //! Refuses the calls of clients that expect another cluster, and tells them this one's identity.
 
-use axum::http::HeaderValue;
+use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
 use quorate_types::{ClusterIdentity, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
@@ -20,6 +20,12 @@ fn own(api: &ApiState) -> Option<ClusterIdentity> {
 pub(super) fn tell(api: &ApiState, response: &mut Response) {
     let value = identity_value(own(api));
     response.headers_mut().insert(&IDENTITY_HEADER, value);
+}
+
+/// The identity that a request names. The JSON gateway also takes it as it takes other metadata.
+pub(super) fn expected_by<'a>(headers: &'a HeaderMap, policy: &Policy) -> Option<&'a HeaderValue> {
+    let as_metadata = || headers.get("grpc-metadata-quorate-cluster-identity");
+    (headers.get(&IDENTITY_HEADER)).or_else(|| policy.has(Tag::Gateway).then(as_metadata)?)
 }
 
 /// Checks the header of a request.

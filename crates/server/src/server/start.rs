@@ -336,7 +336,7 @@ impl Shared {
         let (snapshots, snapshot_thread) = snapshot::spawn(SnapshotWorker {
             own: config.own_id(),
             store,
-            log: log_reader,
+            log: log_reader.clone(),
             recorder: record.recorder(),
             inbox: inbox(),
             peers: Arc::clone(&self.peers),
@@ -347,6 +347,7 @@ impl Shared {
         let planner = planner::spawn(inbox(), metrics())?;
         let (scrub, scrub_thread) = scrub::spawn(Scrubber {
             log: log_disk,
+            log_reader,
             snapshots: snapshot_disk,
             inbox: inbox(),
             jobs: snapshots.clone(),

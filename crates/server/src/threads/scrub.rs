@@ -1,5 +1,5 @@
-//! The thread that slowly reads the files of the running server to find damage, and has it repaired
-//! while memory still holds the data.
+//! The thread that slowly reads the files of the running server to find damage, also a deleted
+//! file, and has it repaired while memory still holds the data.
 //!
 //! `storage` decides what counts as damage; the log writer and the snapshot thread write the
 //! repairs.
@@ -9,7 +9,9 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
 use quorate_replica::Input;
-use quorate_storage::{Damage, OsDisk, Scrub, StorageError};
+use quorate_storage::{
+    Damage, LogReader, OsDisk, Scrub, SnapshotMeta, StorageError, newest_snapshot,
+};
 
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
@@ -20,6 +22,8 @@ use crate::threads::snapshot::{Job, JobSender};
 const PAUSE: Duration = Duration::from_secs(6 * 3600);
 /// Pause after a pass that found damage, to check the repair.
 const PAUSE_DAMAGED: Duration = Duration::from_secs(10);
+/// Pause between two looks for deleted files.
+const PAUSE_LISTING: Duration = Duration::from_secs(3);
 /// Together with `REST`: at most 8 MiB a second, 28 GiB an hour.
 const PIECE_BYTES: usize = 1024 * 1024;
 const REST: Duration = Duration::from_millis(125);
@@ -29,6 +33,7 @@ pub(crate) type Wake = Sender<()>;
 
 pub(crate) struct Scrubber {
     pub(crate) log: OsDisk,
+    pub(crate) log_reader: LogReader<OsDisk>,
     pub(crate) snapshots: OsDisk,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) jobs: JobSender,
@@ -49,13 +54,18 @@ pub(crate) fn spawn(scrubber: Scrubber) -> std::io::Result<(Wake, std::thread::J
 
 impl Scrubber {
     fn run(&self, woken: &Receiver<()>) {
-        let mut damaged = 0;
+        let (mut damaged, mut newest, mut passed_at) = (0, None, Instant::now());
         loop {
+            damaged = damaged.max(self.replace_deleted(&mut newest));
             let pause = if damaged > 0 { PAUSE_DAMAGED } else { PAUSE };
-            if woken.recv_timeout(pause) == Err(RecvTimeoutError::Disconnected) {
-                return;
+            match woken.recv_timeout(PAUSE_LISTING) {
+                Err(RecvTimeoutError::Disconnected) => return,
+                Err(RecvTimeoutError::Timeout) if passed_at.elapsed() < pause => continue,
+                _ => {}
             }
-            match self.pass() {
+            let passed = self.pass();
+            passed_at = Instant::now();
+            match passed {
                 Ok(0) if damaged > 0 => {
                     tracing::info!("repaired the damaged files: log and snapshots are intact");
                     self.metrics.scrub_repaired.increment(damaged);
@@ -68,6 +78,31 @@ impl Scrubber {
                 }
             }
         }
+    }
+
+    /// Has deleted files written again, and returns their number. Stopping instead would lose what
+    /// only memory has. `newest` is the snapshot that the last look found.
+    fn replace_deleted(&self, newest: &mut Option<SnapshotMeta>) -> u64 {
+        let found = newest_snapshot(&self.snapshots).unwrap_or(*newest);
+        let snapshot = std::mem::replace(newest, found).filter(|before| Some(*before) > found);
+        let snapshot = snapshot.map(|meta| format!("the snapshot at entry {}", meta.index));
+        let deleted = [
+            snapshot.map(|file| (file, Input::SnapshotDamaged)),
+            (self.log_reader.find_deleted()).map(|file| (file, Input::LogDamaged)),
+        ];
+        let mut count = 0;
+        for (file, repair) in deleted.into_iter().flatten() {
+            count += 1;
+            self.count_damage();
+            tracing::error!(%file, "a file of the data directory was deleted: writing it again; keep clean-up jobs away from there");
+            self.inbox.push(repair);
+        }
+        count
+    }
+
+    fn count_damage(&self) {
+        self.metrics.scrub_damaged.increment(1);
+        (self.metrics.scrub_damaged_at).store(Some(Arc::new(Instant::now())));
     }
 
     /// Reads everything once and returns the number of damaged places.
@@ -83,8 +118,7 @@ impl Scrubber {
                 }
                 Err(damage) => {
                     damaged += 1;
-                    self.metrics.scrub_damaged.increment(1);
-                    (self.metrics.scrub_damaged_at).store(Some(Arc::new(Instant::now())));
+                    self.count_damage();
                     tracing::error!(damage = %ErrorChain(&damage), "found damaged data on the disk: repairing it; the disk may be failing");
                     self.repair(&damage);
                 }

@@ -1,4 +1,5 @@
-//! A server whose data directory is deleted stops, and confirms nothing more.
+//! A server whose data directory is deleted stops, and confirms nothing more. One that loses only
+//! a file which it can write again does that.
 
 use quorate_server::{RunningServer, StopReason};
 use quorate_storage::StorageError;
@@ -37,4 +38,53 @@ async fn an_idle_server_without_its_identity_stops_and_the_others_go_on() {
     cluster.kill(leader);
     let client = cluster.client(cluster.leader().await).await;
     create_names(&client, &names("after", 1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_segment_is_written_again() {
+    let mut cluster = Cluster::start(1).await;
+    let client = cluster.client(cluster.leader().await).await;
+    create_names(&client, &names("before", 1)).await;
+    let log = cluster.configs[0].data_dir.join("log");
+    let segment = std::fs::read_dir(log).unwrap().next().unwrap().unwrap();
+    // Each start begins a new segment.
+    cluster.kill(0);
+    cluster.restart(0);
+    cluster.leader().await;
+    std::fs::remove_file(segment.path()).unwrap();
+    expect_repair(&mut cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_snapshot_is_written_again() {
+    let mut cluster = Cluster::start_with(1, |config| {
+        (config.snapshot.entries, config.snapshot.retain) = (10, 0);
+    })
+    .await;
+    let client = cluster.client(cluster.leader().await).await;
+    for n in 0..15 {
+        create_names(&client, &names(&format!("g{n}"), 1)).await;
+    }
+    let folder = cluster.configs[0].data_dir.join("snapshots");
+    let files = || std::fs::read_dir(&folder).unwrap().flatten();
+    let is_whole = |file: std::fs::DirEntry| file.path().extension().is_none_or(|it| it != "tmp");
+    eventually("a snapshot", || files().any(is_whole).then_some(())).await;
+    cluster.kill(0);
+    cluster.restart(0);
+    cluster.leader().await;
+    files().for_each(|file| std::fs::remove_file(file.path()).unwrap());
+    expect_repair(&mut cluster).await;
+}
+
+/// The only server repairs its files, and has all its entries after a restart.
+async fn expect_repair(cluster: &mut Cluster) {
+    eventually("the repair", || {
+        let metrics = cluster.server(0).metrics_text();
+        (metric(&metrics, "quorate_scrub_repaired_total") >= 1.0).then_some(())
+    })
+    .await;
+    let (applied, _) = cluster.server(0).digest();
+    cluster.kill(0);
+    cluster.restart(0);
+    cluster.server(0).wait_applied(applied).await;
 }

@@ -66,12 +66,32 @@ impl Bookmarks {
 pub struct LogReader<D> {
     disk: D,
     bookmarks: Arc<Mutex<Bookmarks>>,
+    /// The segments before the current one that the log needs.
+    closed: Arc<Mutex<Vec<u64>>>,
 }
 
 impl<D: Disk> LogReader<D> {
     pub(super) fn new(disk: D) -> Self {
-        let bookmarks = Arc::default();
-        Self { disk, bookmarks }
+        Self {
+            disk,
+            bookmarks: Arc::default(),
+            closed: Arc::default(),
+        }
+    }
+
+    pub(super) fn closed(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.closed.lock().expect("no holder panics")
+    }
+
+    /// The name of a closed segment that the log needs, and that somebody else has deleted.
+    #[must_use]
+    pub fn find_deleted(&self) -> Option<String> {
+        let before = self.closed().clone();
+        let names = self.disk.list().ok()?;
+        // The log may have removed some meanwhile.
+        let after = self.closed().clone();
+        let needed = before.into_iter().filter(|it| after.contains(it));
+        (needed.map(segment::file_name)).find(|name| !names.contains(name))
     }
 
     pub(super) fn bookmarks(&self) -> MutexGuard<'_, Bookmarks> {

@@ -1,21 +1,21 @@
 //! Finds the epoch for a restore. It must be above every epoch in which the cluster has run, or
 //! fencing tokens go back. The snapshot knows only its own.
 //!
-//! All members must choose the same epoch, each on its own machine. So only earlier restores and
-//! directories of the *same* member count: those of the others may belong to this very restore.
+//! All members must choose the same epoch, each on its own machine. So restores and directories of
+//! the other new members do not count: they may belong to this very restore.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use quorate_server::{SavedSummary, ServerConfig, past_owner};
-use quorate_types::ClusterEpoch;
+use quorate_types::{ClusterEpoch, OrNone};
 
 use crate::commands::status::ASK_MAX;
 use crate::context::Context;
 use crate::output;
 
-/// Lists the restores from the snapshots in its folder, as lines of `CLUSTER EPOCH MEMBER`. It is
-/// hidden, so that scripts do not take it for the newest snapshot.
+/// Lists the restores from the snapshots in its folder, as lines of `IDENTITY EPOCH CLUSTER
+/// MEMBER`. It is hidden, so that scripts do not take it for the newest snapshot.
 const RESTORES: &str = ".quorate-restores";
 
 /// What shows that an epoch is too low.
@@ -97,7 +97,9 @@ impl Search<'_> {
         let answers = futures_util::future::join_all(named.chain(members).map(ask)).await;
         let evidence = answers.into_iter().flatten().map(|(endpoint, status)| {
             let epoch = status.cluster_epoch;
+            // One with a log of its own and no leader is left over from an earlier restore.
             let may_be_fellow = status.cluster == self.config.cluster_id()
+                && (status.leader.is_some() || status.last_index.0 == self.saved.index)
                 && status.id != self.config.own_id()
                 && epoch > self.saved.epoch;
             match may_be_fellow {
@@ -138,13 +140,13 @@ impl Search<'_> {
 
     fn of_restores(&self) -> Option<Evidence> {
         let path = folder_of(self.file).join(RESTORES);
-        let (text, cluster) = (std::fs::read_to_string(&path).ok()?, self.cluster());
+        let text = std::fs::read_to_string(&path).ok()?;
+        let (identity, own) = (self.identity(), self.config.cluster_id().to_string());
         let epochs = text.lines().filter_map(|line| {
-            let (epoch, name) = line.strip_prefix(&cluster)?.trim_start().split_once(' ')?;
-            epoch
-                .parse::<u32>()
-                .ok()
-                .filter(|_| name == self.config.name)
+            let (epoch, rest) = line.strip_prefix(&identity)?.trim_start().split_once(' ')?;
+            let (cluster, name) = rest.split_once(' ')?;
+            let may_be_fellow = cluster == own && name != self.config.name;
+            epoch.parse::<u32>().ok().filter(|_| !may_be_fellow)
         });
         let epoch = ClusterEpoch(epochs.max()?.into());
         Some(Evidence {
@@ -161,7 +163,8 @@ impl Search<'_> {
             return;
         }
         let path = folder_of(self.file).join(RESTORES);
-        let line = format!("{} {epoch} {}\n", self.cluster(), self.config.name);
+        let (cluster, name) = (self.config.cluster_id(), &self.config.name);
+        let line = format!("{} {epoch} {cluster} {name}\n", self.identity());
         let file = std::fs::File::options()
             .append(true)
             .create(true)
@@ -177,9 +180,8 @@ impl Search<'_> {
         }
     }
 
-    fn cluster(&self) -> String {
-        let id = || self.config.cluster_id().to_string();
-        self.saved.identity.map_or_else(id, |it| it.to_string())
+    fn identity(&self) -> String {
+        OrNone(&self.saved.identity).to_string()
     }
 }
 
