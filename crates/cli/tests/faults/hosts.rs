@@ -292,7 +292,8 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
     for at in 0..3 {
         let server = new.server_command(at);
         let mut restore = quorate();
-        restore.args(["snapshot", "restore"]).arg(file(at / 2));
+        restore.args(["snapshot", "restore", "--epoch", "1"]);
+        restore.arg(file(at / 2));
         run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
         new.start_server(at);
     }

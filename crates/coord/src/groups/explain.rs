@@ -62,12 +62,12 @@ pub enum Exclusion {
     },
     /// Its copy is not in the shard's replica set.
     NotAMember,
-    /// The shard's leader has reported that its copy lags.
-    Lagging,
     /// A step of an operation needs its node to follow in this group.
     InStep,
     /// Its user lacks the role for this group, or it has no user yet.
     LacksRole,
+    /// The shard's leader has reported that its copy lags.
+    Lagging,
 }
 
 /// The current tenure, explained.

@@ -70,6 +70,8 @@ async fn a_deleted_snapshot_is_written_again() {
     let is_whole = |file: std::fs::DirEntry| file.path().extension().is_none_or(|it| it != "tmp");
     eventually("a snapshot", || files().any(is_whole).then_some(())).await;
     cluster.kill(0);
+    // A snapshot that is due anyway would leave nothing to repair.
+    cluster.configs[0].snapshot.entries = 100_000;
     cluster.restart(0);
     cluster.leader().await;
     files().for_each(|file| std::fs::remove_file(file.path()).unwrap());
