@@ -234,6 +234,7 @@ impl<C: Payload + Hash> Consensus<C> {
                 next,
                 sending,
                 catch_up_at: _, // Only the caller reads it.
+                piece_time: _,  // It only delays a resend.
                 round_acked,
                 heard_at,
                 waiting_since,

@@ -59,6 +59,8 @@ pub(crate) struct Progress {
     pub(crate) sending: Sending,
     /// Its last progress, from the start of a snapshot's transfer until it was sent the whole log.
     pub(crate) catch_up_at: Option<Time>,
+    /// How long the last piece of a snapshot took.
+    pub(crate) piece_time: Duration,
     /// The newest round it has answered in this term.
     pub(crate) round_acked: RoundId,
     pub(crate) heard_at: Time,
@@ -146,6 +148,7 @@ impl Progress {
             next,
             sending: Sending::Probe { awaiting: false },
             catch_up_at: None,
+            piece_time: Duration::ZERO,
             round_acked: RoundId::default(),
             heard_at: now,
             waiting_since: now,

@@ -20,12 +20,17 @@ const COMMIT_TOLD_EVERY: Duration = Duration::from_millis(1);
 /// of this commit.
 const LAST_COMMIT_TOLD_EVERY: Duration = Duration::from_micros(250);
 
-/// The time to send the oldest unanswered append at 1 MB/s, counting whole blocks of 64 KiB.
-/// Heartbeats overtake appends, so resending after their round trip would saturate a narrow link.
+/// The longest wait for a snapshot's piece on a narrow link, before it is sent again.
+const PIECE_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// The time to send the oldest unanswered append at 1 MB/s, counting whole blocks of 64 KiB; for a
+/// snapshot's piece, twice the time of the last one.
+/// Heartbeats overtake both, so resending after their round trip would saturate a narrow link.
 fn transfer_time<C: Payload>(log: &Log<C>, progress: &Progress, bytes_max: usize) -> Duration {
     let from = match progress.sending {
         Sending::Replicate(_) => progress.matched.next(),
-        _ => progress.next,
+        Sending::Probe { .. } => progress.next,
+        Sending::Snapshot { .. } => return (progress.piece_time * 2).min(PIECE_TIME_MAX),
     };
     if from <= log.base().index || from > log.last().index {
         return Duration::ZERO;

@@ -421,6 +421,7 @@ impl<C: Payload> Consensus<C> {
         let asks_for_news = next > *offset || (next == 0 && *offset > 0);
         if meta.last == last && asks_for_news {
             let meta = meta.clone();
+            progress.piece_time = now.since(progress.catch_up_at.unwrap_or(now));
             progress.catch_up_at = Some(now);
             self.send_chunk(now, from, meta, next, out);
         }

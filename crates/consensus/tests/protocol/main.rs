@@ -8,6 +8,7 @@ mod print;
 
 mod boot;
 mod garbage;
+mod narrow;
 mod random;
 mod scripts;
 mod series;
