@@ -4,7 +4,7 @@
 //! buffering, retries, subdirectories.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read};
+use std::io::{self, Read, Seek};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -95,6 +95,14 @@ pub trait Disk: Clone + Send {
     /// file succeed, but no restart finds them. Only a real directory can be changed by others.
     fn has_lost(&self, _file: &Self::File, _name: &str) -> bool {
         false
+    }
+
+    /// Stores the contents of a lost file under its name again, if only that file was deleted.
+    ///
+    /// # Errors
+    /// Any I/O error.
+    fn put_back(&self, _file: &mut Self::File, _name: &str) -> io::Result<()> {
+        Ok(())
     }
 
     /// Renames a file, atomically replacing the target.
@@ -238,7 +246,7 @@ pub(crate) fn is_gone(error: &io::Error) -> bool {
 }
 
 /// Whether a path no longer leads to an open file.
-pub(crate) fn has_left(file: &File, path: &Path) -> bool {
+pub(crate) fn has_left(file: &impl AsFd, path: &Path) -> bool {
     let open = inode(file.as_fd(), Path::new(""), AtFlags::EMPTY_PATH);
     match (open, inode(CWD, path, AtFlags::empty())) {
         (Ok(open), Ok(named)) => open != named,
@@ -296,6 +304,19 @@ impl Disk for OsDisk {
 
     fn has_lost(&self, file: &OsFile, name: &str) -> bool {
         has_left(&file.0, &self.dir.path.join(name))
+    }
+
+    fn put_back(&self, file: &mut OsFile, name: &str) -> io::Result<()> {
+        if has_left(&self.dir.fd, &self.dir.path) || self.dir.path.join(name).exists() {
+            return Ok(());
+        }
+        let aside = format!("{name}.tmp");
+        let mut copy = self.create(&aside)?;
+        file.0.rewind()?;
+        io::copy(&mut file.0, &mut copy.0)?;
+        copy.sync()?;
+        self.rename(&aside, name)?;
+        self.sync_dir()
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

@@ -345,7 +345,8 @@ impl<D: Disk> FileLog<D> {
     ) -> Result<Self, StorageError> {
         let current = create_segment(&disk, options, header)?;
         let reader = LogReader::new(disk.clone());
-        reader.closed().extend(closed.iter().map(|it| it.segment));
+        let segments = closed.iter().map(|it| it.segment);
+        reader.needed().extend(segments.chain([header.segment]));
         Ok(Self {
             reader,
             disk,
@@ -424,6 +425,9 @@ impl<D: Disk> FileLog<D> {
         }
         current.sync()?;
         if self.disk.has_lost(&current.file, &current.name) {
+            // Otherwise the next start would take the segment before it for the newest.
+            (self.disk.put_back(&mut current.file, &current.name))
+                .map_err(|e| StorageError::io("put back the deleted", &current.name, e))?;
             let file = format!("log/{}", current.name);
             return Err(StorageError::Deleted { file });
         }
@@ -461,7 +465,7 @@ impl<D: Disk> FileLog<D> {
         };
         let next = create_segment(&self.disk, self.options, header)?;
         let full = std::mem::replace(&mut self.current, next);
-        self.reader.closed().push(full.header.segment);
+        self.reader.needed().push(header.segment);
         self.closed.push_back(Closed {
             segment: full.header.segment,
             index_max: full.index_max,
@@ -479,7 +483,7 @@ impl<D: Disk> FileLog<D> {
             .is_some_and(|closed| closed.index_max <= self.durable.purged.0)
         {
             let closed = self.closed.pop_front().expect("just seen");
-            self.reader.closed().retain(|it| *it != closed.segment);
+            self.reader.needed().retain(|it| *it != closed.segment);
             let name = segment::file_name(closed.segment);
             match self.disk.remove(&name) {
                 Err(e) if e.kind() != std::io::ErrorKind::NotFound => {

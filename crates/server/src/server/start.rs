@@ -333,9 +333,11 @@ impl Shared {
         let (writer, writer_thread) = writer::spawn(log, inbox(), metrics(), watched, stop())?;
         let folder = RecordFolder::of(&config.data_dir);
         let (record, readable, record_thread) = record::spawn(folder.clone(), state, stop())?;
+        let last_stored = snapshot::LastStored::default();
         let (snapshots, snapshot_thread) = snapshot::spawn(SnapshotWorker {
             own: config.own_id(),
             store,
+            last_stored: Arc::clone(&last_stored),
             log: log_reader.clone(),
             recorder: record.recorder(),
             inbox: inbox(),
@@ -349,6 +351,7 @@ impl Shared {
             log: log_disk,
             log_reader,
             snapshots: snapshot_disk,
+            last_stored,
             inbox: inbox(),
             jobs: snapshots.clone(),
             metrics: metrics(),

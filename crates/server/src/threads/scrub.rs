@@ -16,7 +16,7 @@ use quorate_storage::{
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
 use crate::threads::inbox::Inbox;
-use crate::threads::snapshot::{Job, JobSender};
+use crate::threads::snapshot::{Job, JobSender, LastStored};
 
 /// Pause between two passes. The first pass comes as late, because a start reads everything.
 const PAUSE: Duration = Duration::from_secs(6 * 3600);
@@ -35,6 +35,7 @@ pub(crate) struct Scrubber {
     pub(crate) log: OsDisk,
     pub(crate) log_reader: LogReader<OsDisk>,
     pub(crate) snapshots: OsDisk,
+    pub(crate) last_stored: LastStored,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) jobs: JobSender,
     pub(crate) metrics: Arc<Metrics>,
@@ -83,6 +84,7 @@ impl Scrubber {
     /// Has deleted files written again, and returns their number. Stopping instead would lose what
     /// only memory has. `newest` is the snapshot that the last look found.
     fn replace_deleted(&self, newest: &mut Option<SnapshotMeta>) -> u64 {
+        *newest = (*newest).max(self.last_stored.swap(None).as_deref().copied());
         let found = newest_snapshot(&self.snapshots).unwrap_or(*newest);
         let snapshot = std::mem::replace(newest, found).filter(|before| Some(*before) > found);
         let snapshot = snapshot.map(|meta| format!("the snapshot at entry {}", meta.index));

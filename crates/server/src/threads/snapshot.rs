@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
 
+use arc_swap::ArcSwapOption;
 use quorate_consensus::{Entry, Message, SnapshotMeta, UnloadedSuffix};
 use quorate_coord::{Envelope, State};
 use quorate_replica::{Input, PeerMessage, StateDigest};
@@ -60,10 +61,13 @@ pub(crate) enum Job {
 }
 
 pub(crate) type JobSender = Sender<Job>;
+/// The snapshot that was stored last. The scrub thread takes it, and checks that its file stays.
+pub(crate) type LastStored = Arc<ArcSwapOption<quorate_storage::SnapshotMeta>>;
 
 pub(crate) struct SnapshotWorker {
     pub(crate) own: ReplicaId,
     pub(crate) store: SnapshotStore<OsDisk>,
+    pub(crate) last_stored: LastStored,
     pub(crate) log: LogReader<OsDisk>,
     pub(crate) recorder: Recorder,
     pub(crate) inbox: Arc<Inbox>,
@@ -148,6 +152,7 @@ impl SnapshotWorker {
             saved => saved?,
         };
         drop(state);
+        self.last_stored.store(Some(Arc::new(stored(&meta))));
         self.metrics.snapshot_seconds.record(begun.elapsed());
         self.metrics.snapshots_saved.increment(1);
         tracing::info!(
@@ -226,6 +231,7 @@ impl SnapshotWorker {
                     bytes = total,
                     "received a snapshot"
                 );
+                self.last_stored.store(Some(Arc::new(stored(&meta))));
                 self.metrics.snapshots_installed.increment(1);
                 self.inbox.push(Input::SnapshotArrived { meta, state });
                 Ok(())

@@ -66,8 +66,8 @@ impl Bookmarks {
 pub struct LogReader<D> {
     disk: D,
     bookmarks: Arc<Mutex<Bookmarks>>,
-    /// The segments before the current one that the log needs.
-    closed: Arc<Mutex<Vec<u64>>>,
+    /// The segments that the log needs.
+    needed: Arc<Mutex<Vec<u64>>>,
 }
 
 impl<D: Disk> LogReader<D> {
@@ -75,21 +75,21 @@ impl<D: Disk> LogReader<D> {
         Self {
             disk,
             bookmarks: Arc::default(),
-            closed: Arc::default(),
+            needed: Arc::default(),
         }
     }
 
-    pub(super) fn closed(&self) -> MutexGuard<'_, Vec<u64>> {
-        self.closed.lock().expect("no holder panics")
+    pub(super) fn needed(&self) -> MutexGuard<'_, Vec<u64>> {
+        self.needed.lock().expect("no holder panics")
     }
 
-    /// The name of a closed segment that the log needs, and that somebody else has deleted.
+    /// The name of a segment that the log needs, and that somebody else has deleted.
     #[must_use]
     pub fn find_deleted(&self) -> Option<String> {
-        let before = self.closed().clone();
+        let before = self.needed().clone();
         let names = self.disk.list().ok()?;
         // The log may have removed some meanwhile.
-        let after = self.closed().clone();
+        let after = self.needed().clone();
         let needed = before.into_iter().filter(|it| after.contains(it));
         (needed.map(segment::file_name)).find(|name| !names.contains(name))
     }
