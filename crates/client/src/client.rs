@@ -9,6 +9,7 @@ pub(crate) mod operations;
 mod overload;
 mod replicas;
 mod shards;
+mod survey;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -133,8 +134,7 @@ struct Inner {
     /// The server that answered last: the next call starts there.
     preferred: AtomicUsize,
     seen_time: quorate_wire::SeenTime,
-    /// Set once the endpoints have told their identities.
-    surveyed: tokio::sync::OnceCell<()>,
+    survey: std::sync::Mutex<Option<survey::Survey>>,
     options: ClientOptions,
 }
 
@@ -189,7 +189,7 @@ impl Client {
                 servers,
                 preferred,
                 seen_time: quorate_wire::SeenTime::default(),
-                surveyed: tokio::sync::OnceCell::new(),
+                survey: std::sync::Mutex::default(),
                 options,
             }),
             login: None,

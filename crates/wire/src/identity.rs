@@ -4,6 +4,7 @@
 //! of another cluster refuses the request before it does anything. The check is part of the
 //! channel, so that it covers every call of both APIs.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -18,10 +19,12 @@ use tower::Service;
 use crate::api::{ApiError, ApiErrorKind};
 use crate::convert::{CODE_KEY, status_of};
 
-/// The header with an identity, or with [`IDENTITY_UNKNOWN`].
+/// The header with an identity, [`IDENTITY_UNKNOWN`] or [`IDENTITY_NONE`].
 pub static IDENTITY_HEADER: HeaderName = HeaderName::from_static("quorate-cluster-identity");
 /// The header's value while the sender knows no identity.
 pub const IDENTITY_UNKNOWN: &str = "unknown";
+/// The header's value for a cluster below feature level 4. A server with an identity refuses it.
+pub const IDENTITY_NONE: &str = "none";
 
 /// How long an endpoint counts as another cluster's. Longer than a round of retries.
 const FOREIGN_FOR: Duration = Duration::from_secs(10);
@@ -38,17 +41,31 @@ pub fn identity_value(identity: Option<ClusterIdentity>) -> HeaderValue {
 #[derive(Debug)]
 pub struct ExpectedCluster {
     identity: SetOnce<(ClusterIdentity, HeaderValue)>,
-    /// Each endpoint, and when it last answered as another cluster.
-    endpoints: Vec<(String, Mutex<Option<Instant>>)>,
+    /// Whether a server has answered whose cluster is below feature level 4.
+    has_met_older: AtomicBool,
+    endpoints: Vec<Endpoint>,
+}
+
+#[derive(Debug, Default)]
+struct Endpoint {
+    address: String,
+    /// When it last answered as another cluster.
+    foreign_at: Mutex<Option<Instant>>,
+    /// Most endpoints had no identity, and it was not among them. The client learns none from it.
+    is_outvoted: AtomicBool,
 }
 
 impl ExpectedCluster {
     /// For a client of these endpoints.
     #[must_use]
     pub fn new(identity: Option<ClusterIdentity>, endpoints: Vec<String>) -> Arc<Self> {
-        let endpoints = endpoints.into_iter().map(|it| (it, Mutex::default()));
+        let endpoints = endpoints.into_iter().map(|address| Endpoint {
+            address,
+            ..Endpoint::default()
+        });
         Arc::new(Self {
             identity: SetOnce::new_with(identity.map(|it| (it, identity_value(Some(it))))),
+            has_met_older: AtomicBool::new(false),
             endpoints: endpoints.collect(),
         })
     }
@@ -70,6 +87,28 @@ impl ExpectedCluster {
         drop(self.identity.set((identity, value)));
     }
 
+    /// Whether a server has answered whose cluster is too old for an identity.
+    #[must_use]
+    pub fn has_met_older(&self) -> bool {
+        self.has_met_older.load(Ordering::Relaxed)
+    }
+
+    /// Passes over this endpoint while it has an identity, and the client knows none.
+    pub fn outvote(&self, at: usize) {
+        (self.endpoints[at].is_outvoted).store(true, Ordering::Relaxed);
+    }
+
+    /// The identity in a request to this endpoint, and its header.
+    fn header_for(&self, at: usize) -> (Option<ClusterIdentity>, HeaderValue) {
+        match self.identity.get() {
+            Some((identity, value)) => (Some(*identity), value.clone()),
+            None if self.endpoints[at].is_outvoted.load(Ordering::Relaxed) => {
+                (None, HeaderValue::from_static(IDENTITY_NONE))
+            }
+            None => (None, identity_value(None)),
+        }
+    }
+
     /// Learns from the answer of an endpoint, or refuses it. `sent` is the identity in the request.
     fn check<B>(
         &self,
@@ -79,16 +118,24 @@ impl ExpectedCluster {
     ) -> Result<(), ApiError> {
         let headers = answer.headers();
         let code = headers.get(CODE_KEY);
-        let Some(value) = headers.get(&IDENTITY_HEADER) else {
-            // A proxy's own errors have no identity either.
-            let is_servers = answer.status() == StatusCode::OK
-                && (code.is_some() || !headers.contains_key("grpc-status"));
+        let is_refused = code.is_some_and(|it| it == ApiErrorKind::OtherCluster.code());
+        // A proxy's own errors have no identity either.
+        let is_servers = answer.status() == StatusCode::OK
+            && (code.is_some() || !headers.contains_key("grpc-status"));
+        let value = headers.get(&IDENTITY_HEADER);
+        if value.map_or(is_servers, |it| it == IDENTITY_NONE) {
+            self.has_met_older.store(true, Ordering::Relaxed);
+        }
+        if is_refused && sent.is_none() {
+            return Err(self.note_foreign(at, "it has an identity, but most endpoints have none"));
+        }
+        let Some(value) = value else {
             return match sent.filter(|_| is_servers) {
                 None => Ok(()),
                 // Such a server has ignored the request's header too.
                 Some(ours) => Err(ApiError::unknown_outcome(format!(
                     "{} does not confirm the cluster identity {ours}: it runs a release before 0.4.0, or a proxy drops the header `{IDENTITY_HEADER}`",
-                    self.endpoints[at].0
+                    self.endpoints[at].address
                 ))),
             };
         };
@@ -101,9 +148,7 @@ impl ExpectedCluster {
         };
         let found = match theirs {
             Some(theirs) if theirs != ours => format!("its identity is {theirs}"),
-            None if code.is_some_and(|it| it == ApiErrorKind::OtherCluster.code()) => {
-                "it has no identity yet".to_owned()
-            }
+            None if is_refused => "it has no identity yet".to_owned(),
             _ => return Ok(()),
         };
         Err(self.note_foreign(at, &format!("{found}, but {ours} is expected")))
@@ -113,10 +158,10 @@ impl ExpectedCluster {
     /// when all are.
     fn note_foreign(&self, at: usize, why: &str) -> ApiError {
         const POISON: &str = "no holder of this lock panics";
-        let (address, foreign_at) = &self.endpoints[at];
-        *foreign_at.lock().expect(POISON) = Some(Instant::now());
-        let are_all_foreign = self.endpoints.iter().all(|(_, foreign_at)| {
-            let foreign_at = *foreign_at.lock().expect(POISON);
+        let address = &self.endpoints[at].address;
+        *self.endpoints[at].foreign_at.lock().expect(POISON) = Some(Instant::now());
+        let are_all_foreign = self.endpoints.iter().all(|endpoint| {
+            let foreign_at = *endpoint.foreign_at.lock().expect(POISON);
             foreign_at.is_some_and(|it| it.elapsed() < FOREIGN_FOR)
         });
         let kind = match are_all_foreign {
@@ -163,8 +208,7 @@ impl Service<Request<Body>> for Channel {
         let Some((expected, at)) = self.expected.clone() else {
             return Box::pin(self.transport.call(request));
         };
-        let (sent, value) = expected.identity.get().cloned().unzip();
-        let value = value.unwrap_or_else(|| identity_value(None));
+        let (sent, value) = expected.header_for(at);
         request.headers_mut().insert(&IDENTITY_HEADER, value);
         let answer = self.transport.call(request);
         Box::pin(async move {

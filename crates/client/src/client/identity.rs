@@ -1,14 +1,15 @@
 //! The cluster to which a client belongs. The channels of `quorate-wire` enforce it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::FutureExt;
 use quorate_types::ClusterIdentity;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use quorate_wire::{ApiClient, ExpectedCluster};
 
-use super::{ASK_NEXT_AFTER, ATTEMPT_MAX, Client, Traffic};
+use super::survey::{self, Survey};
+use super::{ATTEMPT_MAX, Client, Traffic};
 use crate::backoff::Backoff;
 
 impl Client {
@@ -16,7 +17,7 @@ impl Client {
     /// Without one, a client stays with the cluster of most of its endpoints.
     ///
     /// Endpoints of other clusters are passed over. If all are, calls fail with
-    /// [`ApiErrorKind::OtherCluster`](crate::ApiErrorKind::OtherCluster), and sessions are lost.
+    /// [`ApiErrorKind::OtherCluster`], and sessions are lost.
     #[must_use]
     pub fn with_identity(self, identity: ClusterIdentity) -> Self {
         let endpoints = self.endpoints().map(str::to_owned).collect();
@@ -39,59 +40,30 @@ impl Client {
         self.cluster.known().await
     }
 
-    /// Before the first call, takes the identity that most endpoints tell. The first answer may come
-    /// from an address that has passed to another cluster.
+    /// Before the first call, finds the cluster of most endpoints. Concurrent calls share one survey.
     pub(crate) async fn choose_cluster(&self) -> Result<(), ApiError> {
-        if self.server_count() == 1 || self.identity().is_some() {
+        if self.server_count() == 1 || self.identity().is_some() || self.cluster.has_met_older() {
             return Ok(());
         }
-        let survey = || Box::pin(self.survey());
-        match self.inner.surveyed.get_or_try_init(survey).await {
+        let survey = {
+            let mut last = self.inner.survey.lock().expect("no holder panics");
+            last.take_if(|survey| survey.peek().is_some_and(Result::is_err));
+            last.get_or_insert_with(|| self.survey()).clone()
+        };
+        match survey.await {
             Err(Some(error)) => Err(error),
             // If no server answers, the call says why.
             Ok(()) | Err(None) => Ok(()),
         }
     }
 
-    /// Fails without an error if no endpoint answers.
-    async fn survey(&self) -> Result<(), Option<ApiError>> {
-        let asked = (0..self.server_count()).map(|at| self.ask_identity(at));
-        let answers = FuturesUnordered::from_iter(asked);
-        let deadline = tokio::time::sleep(ASK_NEXT_AFTER.min(self.options().timeout / 4));
-        let mut answers = std::pin::pin!(answers.take_until(deadline));
-        let mut told = Vec::new();
-        let count = |told: &[_], identity| told.iter().filter(|it| **it == identity).count();
-        while let Some(answer) = answers.next().await {
-            told.extend(answer.ok());
-            if answer.is_ok_and(|identity| count(&told, identity) > self.server_count() / 2) {
-                break;
-            }
-        }
-        let known = || told.iter().flatten().copied();
-        let Some(most) = known().max_by_key(|it| count(&told, Some(*it))) else {
-            return if told.is_empty() { Err(None) } else { Ok(()) };
-        };
-        let is_tied = |it: &_| *it != most && count(&told, Some(*it)) == count(&told, Some(most));
-        if let Some(other) = known().find(is_tied) {
-            let message = format!(
-                "the endpoints lead to different clusters, with the identities {most} and {other}"
-            );
-            return Err(Some(ApiError::new(ApiErrorKind::OtherCluster, message)));
-        }
-        self.cluster.learn(most);
-        Ok(())
-    }
-
-    /// Asks on a connection of its own, so that a client does not stay connected to every server.
-    async fn ask_identity(&self, at: usize) -> Result<Option<ClusterIdentity>, ApiErrorKind> {
-        let endpoint = self.endpoint(at);
-        let found = ExpectedCluster::new(None, vec![endpoint.address.clone()]);
-        let api = endpoint.connect_once().map_err(|error| error.kind)?;
-        match api.expecting(&found, 0).contract(ATTEMPT_MAX).await {
-            Err(error) if error.kind == ApiErrorKind::Unreachable => Err(error.kind),
-            // Even a refusal has the identity.
-            _ => Ok(found.identity()),
-        }
+    /// Asks on connections of its own, so that a client does not stay connected to every server.
+    fn survey(&self) -> Survey {
+        let connect = |at| self.endpoint(at).connect_once().ok();
+        let endpoints = (0..self.server_count()).map(connect).collect();
+        let timeout = ATTEMPT_MAX.min(self.options().timeout / 4);
+        let survey = survey::run(Arc::clone(&self.cluster), endpoints, timeout);
+        survey.boxed().shared()
     }
 
     pub(super) fn api(&self, at: usize, traffic: Traffic) -> ApiClient {
@@ -101,7 +73,7 @@ impl Client {
 
     /// Asks a server until the identity is known. A session's stream may be older than that, since
     /// a cluster gets it only with a feature level.
-    pub(crate) async fn learn_identity(self, at: usize) {
+    pub(crate) async fn learn_identity(self, mut at: usize) {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(30));
         loop {
             tokio::time::sleep(backoff.next()).await;
@@ -110,7 +82,10 @@ impl Client {
             }
             // Every answer has the identity, even a refusal.
             let ask = async { self.server_as_user(at).await?.contract(ATTEMPT_MAX).await };
-            drop(tokio::time::timeout(ATTEMPT_MAX, ask).await);
+            let answer = tokio::time::timeout(ATTEMPT_MAX, ask).await;
+            if matches!(answer, Ok(Err(error)) if error.kind == ApiErrorKind::Unreachable) {
+                at += 1;
+            }
         }
     }
 }
