@@ -260,6 +260,7 @@ impl RestoreArgs {
     async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
         let (mut saved, _) = read(&self.file)?;
+        let is_identified = (context.identity()).is_some_and(|it| saved.identify(&config, it));
         let summary = saved.summary();
         if let Some((found, expected)) = summary.identity.zip(context.identity())
             && found != expected
@@ -270,7 +271,6 @@ impl RestoreArgs {
             let hint = "nothing was done; check the file, and --cluster-identity";
             return Err(Failure::usage(message).with_hint(hint).into());
         }
-        let is_identified = context.identity().is_some_and(|it| saved.identify(it));
         let search = epoch::Search {
             file: &self.file,
             saved: &summary,

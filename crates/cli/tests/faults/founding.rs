@@ -1,5 +1,6 @@
 //! A majority of the servers starts with empty disks while the last one with the data is down.
 
+use crate::snapshots::server_options;
 use crate::support::{Cluster, Said, eventually, get, quorate, run};
 
 fn ask(cluster: &Cluster, n: usize, arguments: &[&str]) -> Said {
@@ -17,7 +18,10 @@ fn await_warning(cluster: &Cluster, n: usize, needle: &str) {
 
 /// Servers 0 and 1 run with empty disks. Server 2 is down, and has one key.
 fn lose_two_disks(found_with: &str) -> Cluster {
-    let mut cluster = Cluster::start_with(&["--found-with", found_with]);
+    lose_two_disks_of(Cluster::start_with(&["--found-with", found_with]))
+}
+
+fn lose_two_disks_of(mut cluster: Cluster) -> Cluster {
     cluster.run(&["kv", "put", "k", "v"]).ok();
     ask(&cluster, 2, &["kv", "get", "k"]).ok();
     (0..3).for_each(|n| cluster.kill_server(n));
@@ -66,4 +70,19 @@ fn an_empty_cluster_cannot_remove_the_survivor_of_the_real_one() {
         });
     }
     assert_survivor_alerts_and_keeps_its_key(&mut cluster);
+}
+
+#[test]
+fn the_survivor_of_a_restored_cluster_alerts_too() {
+    let (old, new) = (Cluster::single(), Cluster::prepare());
+    let file = old.directory().join("saved");
+    old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
+    for n in 0..3 {
+        let mut restore = quorate();
+        restore.args(["snapshot", "restore"]).arg(&file);
+        run(restore.args(server_options(&new, n))).ok();
+    }
+    let mut cluster = lose_two_disks_of(new.started(&[]));
+    cluster.start_server(2);
+    await_warning(&cluster, 2, "keep this server's data");
 }

@@ -278,8 +278,16 @@ fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
     let file = save(&old);
     old.kill_server(0);
     let (new, identity) = (old.moved(), ClusterIdentity(7));
-    restore(&file, &new, &[&format!("--cluster-identity={identity}")]).ok();
-    assert_eq!(identity_of(&new.started(&[])), identity);
+    let given = format!("--cluster-identity={identity}");
+    assert!(restore(&file, &new, &[&given]).ok().contains("epoch 1;"));
+    let mut new = new.started(&[]);
+    assert_eq!(identity_of(&new), identity);
+    new.kill_server(0);
+
+    // The way back to the older release. The first restore counts, although it gave an identity.
+    let back = restore(&file, &new.moved(), &[&given, "--feature-level-max=3"]);
+    assert!(back.err.contains("has no cluster identity"), "{back:?}");
+    assert!(back.ok().contains("epoch 2;"));
 }
 
 #[test]
@@ -313,4 +321,45 @@ async fn a_new_client_takes_the_cluster_of_most_endpoints_and_refuses_a_tie() {
         let said = run(quorate().args(["--endpoints", &tied]).args(command));
         said.fails(2, "the endpoints lead to different clusters");
     }
+}
+
+#[test]
+fn a_new_client_of_a_cluster_without_an_identity_passes_over_one_that_has_one() {
+    let ours = Cluster::of(1).started(&["--feature-level-max", "3"]);
+    let other = Cluster::single();
+    identity_of(&other);
+    let endpoints = [other.endpoint(0), ours.endpoint(0), ours.endpoint(0)].join(",");
+    for n in 0..15 {
+        run(quorate().args([
+            "--endpoints",
+            &endpoints,
+            "kv",
+            "put",
+            &format!("k{n}"),
+            "v",
+        ]))
+        .ok();
+        ours.run(&["kv", "get", &format!("k{n}")]).ok();
+    }
+}
+
+#[test]
+fn a_member_that_missed_a_restore_shares_its_epoch_only_for_an_hour() {
+    let old = Cluster::single();
+    identity_of(&old);
+    let (file, three) = (save(&old), Cluster::prepare());
+    let restore = |n: usize, flags: &[&str]| {
+        let mut command = quorate();
+        command.args(["snapshot", "restore", &file]).args(flags);
+        run(command.args(server_options(&three, n)))
+    };
+    restore(0, &["--epoch", "4"]).ok();
+    let soon = restore(1, &[]);
+    assert!(soon.err.contains("epoch 4 of member s1"), "{soon:?}");
+    assert!(soon.ok().contains("epoch 4;"));
+
+    let record = std::fs::File::open(old.directory().join(".quorate-restores")).unwrap();
+    let earlier = std::time::SystemTime::now() - Duration::from_secs(4000);
+    record.set_modified(earlier).unwrap();
+    assert!(restore(2, &[]).ok().contains("epoch 5;"));
 }

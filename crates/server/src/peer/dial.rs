@@ -184,9 +184,14 @@ impl Dialler {
         if let DialError::WasRefused(_) = error {
             self.metrics.peer_refused("by_peer").increment(1);
         }
-        let text = error.to_string();
+        let text = match error {
+            DialError::Io(error) if self.tls.is_none() && is_ambiguous(error) => {
+                format!("{error}: it is stopping, or it has `peer_tls` and this server has not")
+            }
+            _ => error.to_string(),
+        };
         if self.lane == Lane::Vital && *said != text {
-            tracing::warn!(peer = self.peer.0, address = self.address, %error, "cannot connect to a peer");
+            tracing::warn!(peer = self.peer.0, address = self.address, error = %text, "cannot connect to a peer");
             *said = text;
         }
     }

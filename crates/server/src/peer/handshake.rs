@@ -83,7 +83,7 @@ pub(crate) enum RefusedPeer {
         ours: ClusterEpoch,
     },
     #[error(
-        "the two servers were restored from different snapshots, or with different --ttl-longest: restore all members from one file"
+        "the two servers were restored from different snapshots, or with different --ttl-longest or --cluster-identity: restore all members from one file"
     )]
     OtherOrigin,
     #[error(
@@ -114,7 +114,7 @@ pub(crate) enum RefusedPeer {
     )]
     UnknownToSurvivor { theirs: ReplicaId },
     #[error(
-        "{}{presented:016x}, but had {known:016x} before: if it lost its data directory, it needs a new id (name and addresses may stay): `quorate member remove {peer}`, then `quorate member add NAME PEER-ADDRESS CLIENT-ADDRESS --promote`, then start it with --join and an empty directory",
+        "{}{presented:016x}, but had {known:016x} before: if it lost its data directory, it needs a new id (name and addresses may stay): `quorate member remove {peer}`, then `quorate member add NAME PEER-ADDRESS CLIENT-ADDRESS --promote`, then start it with --join and an empty directory; if a majority lost theirs, see docs/guides/members.md#when-a-majority-is-gone-for-good",
         has_disk(*peer)
     )]
     DiskChanged {
@@ -366,6 +366,10 @@ impl Introduction {
             });
         }
         if theirs.epoch != self.epoch {
+            // A member of a restored cluster that has lost its disk starts in the first epoch.
+            if theirs.epoch < self.epoch && self.data_dir.has_met(theirs.from) {
+                drop(self.check_disk(theirs.from, theirs.disk_id).await);
+            }
             return Err(RefusedPeer::OtherEpoch {
                 peer: theirs.from,
                 theirs: theirs.epoch,

@@ -1,14 +1,15 @@
 //! Finds the epoch for a restore. It must be above every epoch in which the cluster has run, or
 //! fencing tokens go back. The snapshot knows only its own.
 //!
-//! All members must choose the same epoch, each on its own machine. So restores and directories of
-//! the other new members do not count: they may belong to this very restore.
+//! All members must choose the same epoch, each on its own machine. So an epoch that only the other
+//! new members have taken, and recently, is shared: it may belong to this very restore.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quorate_server::{SavedSummary, ServerConfig, past_owner};
-use quorate_types::{ClusterEpoch, OrNone};
+use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
 
 use crate::commands::status::ASK_MAX;
 use crate::context::Context;
@@ -18,11 +19,23 @@ use crate::output;
 /// MEMBER`. It is hidden, so that scripts do not take it for the newest snapshot.
 const RESTORES: &str = ".quorate-restores";
 
+/// The longest pause between two members of one restore.
+const PAUSE_MAX: Duration = Duration::from_secs(3600);
+
+/// Ordered by how sure it is.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    /// Another member has this epoch, from this restore or from one that this member has missed.
+    Fellow,
+    /// It may be older than the last restore.
+    File,
+    Server,
+}
+
 /// What shows that an epoch is too low.
 struct Evidence {
     lowest_unused: ClusterEpoch,
-    /// Whether it shows the present. A file may be older than the last restore.
-    is_current: bool,
+    source: Source,
     /// Completes "because ...".
     reason: String,
 }
@@ -42,22 +55,29 @@ impl Search<'_> {
         given: Option<ClusterEpoch>,
     ) -> (ClusterEpoch, Option<String>) {
         let mut found = self.of_servers(context).await;
+        let fellows = found.iter().filter(|it| it.source == Source::Fellow);
+        let running = fellows.map(|it| it.lowest_unused).max();
         found.extend(self.of_directories());
-        found.extend(self.of_restores());
+        found.extend(self.of_restores(running));
         let next = self.saved.epoch.next();
         let best = (found.into_iter().filter(|it| it.lowest_unused >= next))
-            .max_by_key(|it| (it.lowest_unused, it.is_current));
+            .max_by_key(|it| (it.lowest_unused, it.source));
         let epoch = given.unwrap_or(best.as_ref().map_or(next, |it| it.lowest_unused));
         let if_restored = format!(
             "If the cluster has run in epoch {epoch} or later, fencing tokens go back: then restore all members with a higher --epoch (see docs/guides/snapshots.md#the-epoch)"
         );
         let remark = match best {
+            Some(it) if epoch < it.lowest_unused && it.source == Source::Fellow => Some(format!(
+                "warning: fencing tokens may go back in epoch {epoch}, because {}; to begin another restore, give --epoch {} to all members",
+                it.reason,
+                it.lowest_unused.next()
+            )),
             Some(it) if epoch < it.lowest_unused => Some(format!(
                 "warning: fencing tokens may go back in epoch {epoch}, because {}; --epoch {} avoids that",
                 it.reason, it.lowest_unused
             )),
             _ if given.is_some() => None,
-            Some(it) if it.is_current => Some(format!(
+            Some(it) if it.source == Source::Server => Some(format!(
                 "note: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members",
                 it.reason
             )),
@@ -105,7 +125,7 @@ impl Search<'_> {
             match may_be_fellow {
                 true => Evidence {
                     lowest_unused: epoch,
-                    is_current: false,
+                    source: Source::Fellow,
                     reason: format!(
                         "member {} runs in epoch {epoch} and may be part of this restore",
                         status.id
@@ -113,7 +133,7 @@ impl Search<'_> {
                 },
                 false => Evidence {
                     lowest_unused: epoch.next(),
-                    is_current: true,
+                    source: Source::Server,
                     reason: format!(
                         "{endpoint} runs in epoch {epoch} (stop it before you start this server)"
                     ),
@@ -132,28 +152,46 @@ impl Search<'_> {
             let owner = past_owner(&path).filter(|it| (it.cluster, it.member) == member)?;
             Some(Evidence {
                 lowest_unused: owner.epoch.next(),
-                is_current: false,
+                source: Source::File,
                 reason: format!("`{}` has run in epoch {}", path.display(), owner.epoch),
             })
         })
     }
 
-    fn of_restores(&self) -> Option<Evidence> {
+    /// `running` is the epoch of a running fellow.
+    fn of_restores(&self, running: Option<ClusterEpoch>) -> Vec<Evidence> {
         let path = folder_of(self.file).join(RESTORES);
-        let text = std::fs::read_to_string(&path).ok()?;
-        let (identity, own) = (self.identity(), self.config.cluster_id().to_string());
-        let epochs = text.lines().filter_map(|line| {
-            let (epoch, rest) = line.strip_prefix(&identity)?.trim_start().split_once(' ')?;
-            let (cluster, name) = rest.split_once(' ')?;
-            let may_be_fellow = cluster == own && name != self.config.name;
-            epoch.parse::<u32>().ok().filter(|_| !may_be_fellow)
+        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        let changed = std::fs::metadata(&path).and_then(|file| file.modified());
+        let is_old = changed.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > PAUSE_MAX));
+        let own = self.config.cluster_id().to_string();
+        let evidence = text.lines().filter_map(|line| {
+            let [identity, epoch, cluster, name] = line.splitn(4, ' ').collect::<Vec<_>>()[..]
+            else {
+                return None;
+            };
+            // Without an identity it may be any cluster's, and a higher epoch does no harm.
+            let identity = identity.parse::<ClusterIdentity>().ok();
+            if (identity.zip(self.saved.identity)).is_some_and(|(its, ours)| its != ours) {
+                return None;
+            }
+            let epoch = ClusterEpoch(epoch.parse::<u32>().ok()?.into());
+            let listed = format!("`{}` lists a restore in epoch {epoch}", path.display());
+            let is_fellow = cluster == own && name != self.config.name;
+            Some(match is_fellow && (!is_old || running == Some(epoch)) {
+                true => Evidence {
+                    lowest_unused: epoch,
+                    source: Source::Fellow,
+                    reason: format!("{listed} of member {name}, which may be part of this restore"),
+                },
+                false => Evidence {
+                    lowest_unused: epoch.next(),
+                    source: Source::File,
+                    reason: listed,
+                },
+            })
         });
-        let epoch = ClusterEpoch(epochs.max()?.into());
-        Some(Evidence {
-            lowest_unused: epoch.next(),
-            is_current: false,
-            reason: format!("`{}` lists a restore in epoch {epoch}", path.display()),
-        })
+        evidence.collect()
     }
 
     /// Notes a finished restore for the next one.
@@ -164,7 +202,10 @@ impl Search<'_> {
         }
         let path = folder_of(self.file).join(RESTORES);
         let (cluster, name) = (self.config.cluster_id(), &self.config.name);
-        let line = format!("{} {epoch} {cluster} {name}\n", self.identity());
+        let line = format!(
+            "{} {epoch} {cluster} {name}\n",
+            OrNone(&self.saved.identity)
+        );
         let file = std::fs::File::options()
             .append(true)
             .create(true)
@@ -178,10 +219,6 @@ impl Search<'_> {
                 epoch.next()
             ));
         }
-    }
-
-    fn identity(&self) -> String {
-        OrNone(&self.saved.identity).to_string()
     }
 }
 
