@@ -221,6 +221,12 @@ fn a_replica_set_restarts_its_primary_last_and_spares_the_others_after_a_host_di
         shown.contains("its agent is away").then_some(())
     });
 
+    // MongoDB itself objects too, as it would if the dead member had no agent.
+    patiently("the helper refuses", || {
+        let said = run(members[0].prepare(Command::new("quorate-mongodb").arg("may-stop")));
+        said.err.contains("no majority").then_some(())
+    });
+
     std::fs::write(members[0].home.join("enough"), "").unwrap();
     assert_eq!(writer.wait(), 0, "acknowledged writes are lost");
 }
