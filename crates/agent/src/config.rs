@@ -111,7 +111,7 @@ pub enum ConfigError {
     #[error("`{0}`: {1}")]
     Table(String, String),
     /// The file asks for nothing.
-    #[error("missing field `commands` or `databases`")]
+    #[error("missing field `commands`, `health` or `databases`")]
     Idle,
 }
 
@@ -123,7 +123,8 @@ impl Config {
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let config: Self = toml::from_str(text)?;
         let tables: toml::Table = toml::from_str(text)?;
-        if !tables.contains_key("commands") && config.databases.is_empty() {
+        let has_work = tables.contains_key("commands") || tables.contains_key("health");
+        if !has_work && config.databases.is_empty() {
             return Err(ConfigError::Idle);
         }
         config.check()?;

@@ -356,7 +356,7 @@ impl ContendArgs {
             Ended::Handover | Ended::Revoked | Ended::LeaseRanOut => {
                 if ended == Ended::LeaseRanOut {
                     crate::output::note(format!(
-                        "note: stopped COMMAND for group `{group}`: its lease was not renewed in time"
+                        "note: stopped COMMAND for group `{group}`: its lease was not renewed in time, or its guard was killed"
                     ));
                 }
                 // Release even a leadership that is still valid: this tenure gets no second

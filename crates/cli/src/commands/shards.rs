@@ -283,7 +283,8 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
         let hint = "`quorate shards list` lists the sets, `quorate shards list SET` their shards";
         unknown.with_hint(hint).into()
     })?;
-    let moves = preview.moves.len();
+    let deleted = (preview.moves.iter().filter(|moved| moved.to.is_none())).count();
+    let moves = preview.moves.len() - deleted;
     if careful.dry_run {
         let ShardList { moves, effect, .. } = preview;
         return context.print(&Preview { moves, effect }, print_preview);
@@ -296,7 +297,11 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
         ShardOrder::Split { shard } => format!("Split {shard}"),
         ShardOrder::Merge { shard } => format!("Merge {shard} with the next shard"),
         ShardOrder::Delete { set } => format!("Delete all shards of {set}"),
-        ShardOrder::Change { set, .. } => format!("Change {set}, which moves {moves} replicas"),
+        ShardOrder::Change { set, .. } => format!("Change {set}, move {moves} replicas"),
+    };
+    let what = match deleted {
+        0 => what,
+        _ => format!("{what}, and delete {deleted} replicas"),
     };
     let effect = preview.effect.map(|effect| format!(" ({effect})"));
     let what = what + &effect.unwrap_or_default();
@@ -315,6 +320,9 @@ fn print_preview(preview: &Preview) -> anyhow::Result<()> {
             .column("FROM", |moved| or_dash(moved.from.as_ref()))
             .column("TO", |moved| or_dash(moved.to.as_ref()))
             .print()?;
+    }
+    if preview.moves.iter().any(|moved| moved.to.is_none()) {
+        output::line("a replica without a node under TO is deleted")?;
     }
     output::lines(&preview.effect)
 }
