@@ -233,7 +233,7 @@ fn a_restore_finds_the_epoch_of_a_running_server_and_of_a_former_directory() {
     restore_unrecorded(&first, &["--epoch=5"]).ok();
     first = first.started(&[]);
     let said = restore_unrecorded(&old.moved(), &[]);
-    assert!(said.err.contains("note: chose epoch 6"), "{said:?}");
+    assert!(said.err.contains("warning: chose epoch 6"), "{said:?}");
 
     first.kill_server(0);
     std::fs::rename(first.data_dir(0), first.directory().join("before")).unwrap();
@@ -264,7 +264,7 @@ fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
     eventually("the survivor has no leader", || {
         let said = restore(&file, &three.moved(), &[]);
         std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
-        said.err.contains("note: chose epoch 3").then_some(())
+        said.err.contains("chose epoch 3").then_some(())
     });
 }
 
@@ -358,8 +358,13 @@ fn a_member_that_missed_a_restore_shares_its_epoch_only_for_an_hour() {
     assert!(soon.err.contains("epoch 4 of member s1"), "{soon:?}");
     assert!(soon.ok().contains("epoch 4;"));
 
-    let record = std::fs::File::open(old.directory().join(".quorate-restores")).unwrap();
-    let earlier = std::time::SystemTime::now() - Duration::from_secs(4000);
-    record.set_modified(earlier).unwrap();
+    let record = old.directory().join(".quorate-restores");
+    let backdate = |line: &str| {
+        let mut words: Vec<_> = line.split(' ').collect();
+        words[2] = "1000000000";
+        words.join(" ") + "\n"
+    };
+    let lines = std::fs::read_to_string(&record).unwrap();
+    std::fs::write(record, lines.lines().map(backdate).collect::<String>()).unwrap();
     assert!(restore(2, &[]).ok().contains("epoch 5;"));
 }

@@ -6,7 +6,7 @@
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::UNIX_EPOCH;
 
 use quorate_server::{SavedSummary, ServerConfig, past_owner};
 use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
@@ -15,27 +15,18 @@ use crate::commands::status::ASK_MAX;
 use crate::context::Context;
 use crate::output;
 
-/// Lists the restores from the snapshots in its folder, as lines of `IDENTITY EPOCH CLUSTER
-/// MEMBER`. It is hidden, so that scripts do not take it for the newest snapshot.
+/// Lists the restores from the snapshots in its folder, as lines of `IDENTITY EPOCH UNIX-TIME
+/// CLUSTER MEMBER`. It is hidden, so that scripts do not take it for the newest snapshot.
 const RESTORES: &str = ".quorate-restores";
 
 /// The longest pause between two members of one restore.
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
-
-/// Ordered by how sure it is.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Source {
-    /// Another member has this epoch, from this restore or from one that this member has missed.
-    Fellow,
-    /// It may be older than the last restore.
-    File,
-    Server,
-}
+const PAUSE_S_MAX: u64 = 3600;
 
 /// What shows that an epoch is too low.
 struct Evidence {
     lowest_unused: ClusterEpoch,
-    source: Source,
+    /// Another member has this epoch, from this restore or from one that this member has missed.
+    is_shared: bool,
     /// Completes "because ...".
     reason: String,
 }
@@ -55,19 +46,19 @@ impl Search<'_> {
         given: Option<ClusterEpoch>,
     ) -> (ClusterEpoch, Option<String>) {
         let mut found = self.of_servers(context).await;
-        let fellows = found.iter().filter(|it| it.source == Source::Fellow);
+        let fellows = found.iter().filter(|it| it.is_shared);
         let running = fellows.map(|it| it.lowest_unused).max();
         found.extend(self.of_directories());
         found.extend(self.of_restores(running));
         let next = self.saved.epoch.next();
         let best = (found.into_iter().filter(|it| it.lowest_unused >= next))
-            .max_by_key(|it| (it.lowest_unused, it.source));
+            .max_by_key(|it| (it.lowest_unused, it.is_shared));
         let epoch = given.unwrap_or(best.as_ref().map_or(next, |it| it.lowest_unused));
         let if_restored = format!(
             "If the cluster has run in epoch {epoch} or later, fencing tokens go back: then restore all members with a higher --epoch (see docs/guides/snapshots.md#the-epoch)"
         );
         let remark = match best {
-            Some(it) if epoch < it.lowest_unused && it.source == Source::Fellow => Some(format!(
+            Some(it) if epoch < it.lowest_unused && it.is_shared => Some(format!(
                 "warning: fencing tokens may go back in epoch {epoch}, because {}; to begin another restore, give --epoch {} to all members",
                 it.reason,
                 it.lowest_unused.next()
@@ -77,10 +68,7 @@ impl Search<'_> {
                 it.reason, it.lowest_unused
             )),
             _ if given.is_some() => None,
-            Some(it) if it.source == Source::Server => Some(format!(
-                "note: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members",
-                it.reason
-            )),
+            // Even a running server may be empty, or have missed the last restore.
             Some(it) => Some(format!(
                 "warning: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members. {if_restored}",
                 it.reason
@@ -125,7 +113,7 @@ impl Search<'_> {
             match may_be_fellow {
                 true => Evidence {
                     lowest_unused: epoch,
-                    source: Source::Fellow,
+                    is_shared: true,
                     reason: format!(
                         "member {} runs in epoch {epoch} and may be part of this restore",
                         status.id
@@ -133,7 +121,7 @@ impl Search<'_> {
                 },
                 false => Evidence {
                     lowest_unused: epoch.next(),
-                    source: Source::Server,
+                    is_shared: false,
                     reason: format!(
                         "{endpoint} runs in epoch {epoch} (stop it before you start this server)"
                     ),
@@ -152,7 +140,7 @@ impl Search<'_> {
             let owner = past_owner(&path).filter(|it| (it.cluster, it.member) == member)?;
             Some(Evidence {
                 lowest_unused: owner.epoch.next(),
-                source: Source::File,
+                is_shared: false,
                 reason: format!("`{}` has run in epoch {}", path.display(), owner.epoch),
             })
         })
@@ -162,12 +150,10 @@ impl Search<'_> {
     fn of_restores(&self, running: Option<ClusterEpoch>) -> Vec<Evidence> {
         let path = folder_of(self.file).join(RESTORES);
         let text = std::fs::read_to_string(&path).unwrap_or_default();
-        let changed = std::fs::metadata(&path).and_then(|file| file.modified());
-        let is_old = changed.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > PAUSE_MAX));
         let own = self.config.cluster_id().to_string();
         let evidence = text.lines().filter_map(|line| {
-            let [identity, epoch, cluster, name] = line.splitn(4, ' ').collect::<Vec<_>>()[..]
-            else {
+            let words: Vec<_> = line.splitn(5, ' ').collect();
+            let [identity, epoch, time, cluster, name] = words[..] else {
                 return None;
             };
             // Without an identity it may be any cluster's, and a higher epoch does no harm.
@@ -177,16 +163,17 @@ impl Search<'_> {
             }
             let epoch = ClusterEpoch(epoch.parse::<u32>().ok()?.into());
             let listed = format!("`{}` lists a restore in epoch {epoch}", path.display());
+            let is_old = now_s().abs_diff(time.parse().ok()?) > PAUSE_S_MAX;
             let is_fellow = cluster == own && name != self.config.name;
             Some(match is_fellow && (!is_old || running == Some(epoch)) {
                 true => Evidence {
                     lowest_unused: epoch,
-                    source: Source::Fellow,
+                    is_shared: true,
                     reason: format!("{listed} of member {name}, which may be part of this restore"),
                 },
                 false => Evidence {
                     lowest_unused: epoch.next(),
-                    source: Source::File,
+                    is_shared: false,
                     reason: listed,
                 },
             })
@@ -203,8 +190,9 @@ impl Search<'_> {
         let path = folder_of(self.file).join(RESTORES);
         let (cluster, name) = (self.config.cluster_id(), &self.config.name);
         let line = format!(
-            "{} {epoch} {cluster} {name}\n",
-            OrNone(&self.saved.identity)
+            "{} {epoch} {} {cluster} {name}\n",
+            OrNone(&self.saved.identity),
+            now_s()
         );
         let file = std::fs::File::options()
             .append(true)
@@ -225,4 +213,8 @@ impl Search<'_> {
 fn folder_of(path: &Path) -> PathBuf {
     let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
     parent.unwrap_or(Path::new(".")).to_owned()
+}
+
+fn now_s() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
