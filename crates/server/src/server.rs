@@ -347,8 +347,12 @@ impl RunningServer {
                 drop(tokio::time::timeout(LAST_DENIALS, api.record_denials()).await);
             }
             let (traces, history) = (Arc::clone(&self.traces), Arc::clone(&self.history));
+            // A file in an emptied directory would be in the way of a restore.
+            let has_disk = !matches!(self.stop.reason(), Some(StopReason::Storage(_)));
             let flushing = tokio::task::spawn_blocking(move || {
-                history.save();
+                if has_disk {
+                    history.save();
+                }
                 traces.stop();
             });
             drop(tokio::time::timeout(LAST_WORDS, flushing).await);

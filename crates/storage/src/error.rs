@@ -209,7 +209,7 @@ impl StorageError {
             }
             Self::Rotten { .. } | Self::LogMissing => Some(REPLACE_MEMBER),
             Self::Deleted { .. } => Some(
-                "if the data directory was moved or unmounted, put it back and start the server again; if it was deleted, replace the member, or restore a snapshot if there is no other: see docs/reference/errors.md",
+                "start the server again: it has put back a single deleted file of its log, but a moved or unmounted directory needs you; if it does not start, replace the member, or restore a snapshot if there is no other: see docs/reference/errors.md",
             ),
             Self::NewerFormat { .. } => Some("start the release that wrote it, or a newer one"),
             Self::InUse { .. } => {

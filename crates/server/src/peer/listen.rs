@@ -166,6 +166,8 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 .filter(|_| accepted.lane == Lane::Vital)
                 .as_ref()
                 .map(Path::visit);
+            let lost_disks = &shared.introduction.lost_disks;
+            let _connected = (visit.is_some()).then(|| lost_disks.note_connected(accepted.peer));
             if visit.is_some() {
                 // The peer may have answered earlier messages while it had no way back, so they
                 // must be sent again.
