@@ -333,7 +333,12 @@ impl Client {
             let asked = api.contract(2 * PROOF_MAX);
             let is_there = match tokio::time::timeout(PROOF_MAX.min(left), asked).await {
                 // An etcd server does not know the call, but it answers.
-                Ok(Err(error)) => error.kind != ApiErrorKind::Unreachable,
+                Ok(Err(error)) => match error.kind {
+                    ApiErrorKind::Unreachable => false,
+                    // A server before 0.4.0 would carry out a write that is meant for another cluster.
+                    ApiErrorKind::UnknownOutcome => self.identity().is_none(),
+                    _ => true,
+                },
                 answer => answer.is_ok(),
             };
             server.answers.store(is_there, Ordering::Relaxed);

@@ -28,6 +28,7 @@ pub const IDENTITY_NONE: &str = "none";
 
 /// How long an endpoint counts as another cluster's. Longer than a round of retries.
 const FOREIGN_FOR: Duration = Duration::from_secs(10);
+const POISON: &str = "no holder of this lock panics";
 
 /// The header's value.
 #[must_use]
@@ -43,6 +44,10 @@ pub struct ExpectedCluster {
     identity: SetOnce<(ClusterIdentity, HeaderValue)>,
     /// Whether a server has answered whose cluster is below feature level 4.
     has_met_older: AtomicBool,
+    /// Whether an outvoted endpoint has shown an identity. The cluster may have got one meanwhile.
+    is_contested: AtomicBool,
+    /// When an answer was last refused, and why.
+    last_refusal: Mutex<Option<(Instant, String)>>,
     endpoints: Vec<Endpoint>,
 }
 
@@ -66,6 +71,8 @@ impl ExpectedCluster {
         Arc::new(Self {
             identity: SetOnce::new_with(identity.map(|it| (it, identity_value(Some(it))))),
             has_met_older: AtomicBool::new(false),
+            is_contested: AtomicBool::new(false),
+            last_refusal: Mutex::default(),
             endpoints: endpoints.collect(),
         })
     }
@@ -98,6 +105,18 @@ impl ExpectedCluster {
         (self.endpoints[at].is_outvoted).store(true, Ordering::Relaxed);
     }
 
+    /// Whether the endpoints must be asked for their identities again. Resets that.
+    pub fn take_contested(&self) -> bool {
+        self.is_contested.swap(false, Ordering::Relaxed)
+    }
+
+    /// Why an endpoint's answer was refused, if that was recently.
+    #[must_use]
+    pub fn last_refusal(&self) -> Option<String> {
+        let (at, why) = self.last_refusal.lock().expect(POISON).clone()?;
+        (at.elapsed() < FOREIGN_FOR).then_some(why)
+    }
+
     /// The identity in a request to this endpoint, and its header.
     fn header_for(&self, at: usize) -> (Option<ClusterIdentity>, HeaderValue) {
         match self.identity.get() {
@@ -127,6 +146,7 @@ impl ExpectedCluster {
             self.has_met_older.store(true, Ordering::Relaxed);
         }
         if is_refused && sent.is_none() {
+            self.is_contested.store(true, Ordering::Relaxed);
             return Err(self.note_foreign(at, "it has an identity, but most endpoints have none"));
         }
         let Some(value) = value else {
@@ -157,7 +177,6 @@ impl ExpectedCluster {
     /// One endpoint of another cluster is passed over like one that is down. The client stops only
     /// when all are.
     fn note_foreign(&self, at: usize, why: &str) -> ApiError {
-        const POISON: &str = "no holder of this lock panics";
         let address = &self.endpoints[at].address;
         *self.endpoints[at].foreign_at.lock().expect(POISON) = Some(Instant::now());
         let are_all_foreign = self.endpoints.iter().all(|endpoint| {
@@ -215,7 +234,11 @@ impl Service<Request<Body>> for Channel {
             let answer = answer.await?;
             Ok(match expected.check(at, sent, &answer) {
                 Ok(()) => answer,
-                Err(error) => status_of(error).into_http(),
+                Err(error) => {
+                    let refusal = (Instant::now(), error.message.clone());
+                    *expected.last_refusal.lock().expect(POISON) = Some(refusal);
+                    status_of(error).into_http()
+                }
             })
         })
     }

@@ -42,12 +42,16 @@ impl Client {
 
     /// Before the first call, finds the cluster of most endpoints. Concurrent calls share one survey.
     pub(crate) async fn choose_cluster(&self) -> Result<(), ApiError> {
-        if self.server_count() == 1 || self.identity().is_some() || self.cluster.has_met_older() {
+        if self.server_count() == 1 || self.identity().is_some() {
+            return Ok(());
+        }
+        let is_contested = self.cluster.take_contested();
+        if self.cluster.has_met_older() && !is_contested {
             return Ok(());
         }
         let survey = {
             let mut last = self.inner.survey.lock().expect("no holder panics");
-            last.take_if(|survey| survey.peek().is_some_and(Result::is_err));
+            last.take_if(|survey| is_contested || survey.peek().is_some_and(Result::is_err));
             last.get_or_insert_with(|| self.survey()).clone()
         };
         match survey.await {
@@ -64,6 +68,11 @@ impl Client {
         let timeout = ATTEMPT_MAX.min(self.options().timeout / 4);
         let survey = survey::run(Arc::clone(&self.cluster), endpoints, timeout);
         survey.boxed().shared()
+    }
+
+    /// Which endpoint has recently answered as another cluster, in words.
+    pub(crate) fn foreign_endpoint(&self) -> Option<String> {
+        self.cluster.last_refusal()
     }
 
     pub(super) fn api(&self, at: usize, traffic: Traffic) -> ApiClient {

@@ -149,7 +149,7 @@ impl Kv {
                 left.min(patience.saturating_mul(1 + (tried / self.client.server_count()) as u32));
             let attempt = async {
                 if !is_there || left.is_zero() {
-                    return Err(Attempt::unreached(address));
+                    return Err(Attempt::unreached(address, self.client.foreign_endpoint()));
                 }
                 let token = self.token(address, api.channel(), timeout).await?;
                 let meta = Meta {

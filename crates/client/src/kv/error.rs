@@ -66,8 +66,11 @@ impl Attempt {
     }
 
     /// Nothing was sent, since the server would most likely not answer.
-    pub(super) fn unreached(address: &str) -> Self {
-        let message = format!("{address} does not answer");
+    pub(super) fn unreached(address: &str, foreign: Option<String>) -> Self {
+        let message = match foreign {
+            Some(foreign) => format!("no server of this cluster answers at {address}; {foreign}"),
+            None => format!("{address} does not answer"),
+        };
         let fault = KvFault::Unreachable;
         Self::Kv(ErrorKind::Retry, KvRefusal { fault, message })
     }
