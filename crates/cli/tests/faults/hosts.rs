@@ -475,18 +475,19 @@ async fn a_holder_behind_a_balancer_keeps_its_command_when_its_server_freezes() 
     let script = "echo began >> $NOTES; trap 'echo stopped >> $NOTES' TERM; sleep 600 & wait";
     let mut contend = ask(
         &endpoint,
-        &["contend", "g", "--create", "--ttl", "6s", "--"],
+        &["contend", "g", "--create", "--ttl", "16s", "--"],
     );
     let _holder = Process::spawn(contend.args(["sh", "-c", script]).env("NOTES", &notes));
     let noted = || std::fs::read_to_string(&notes).unwrap_or_default();
     eventually("COMMAND runs", || (noted() == "began\n").then_some(()));
     connections.try_iter().for_each(drop);
     cluster.server(frozen).signal(Signal::STOP);
+    let frozen_at = tokio::time::Instant::now();
     // The balancer notices late: the first two attempts reach the frozen server again.
     connections.iter().take(2).for_each(drop);
     chosen.store(1, Ordering::SeqCst);
-    // Nothing is to happen, for longer than the lease.
-    tokio::time::sleep(Duration::from_secs(6)).await;
+    // Nothing is to happen, until after the lease that the frozen server gave.
+    tokio::time::sleep_until(frozen_at + Duration::from_secs(16)).await;
     assert_eq!(noted(), "began\n");
 }
 
