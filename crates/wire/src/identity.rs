@@ -51,6 +51,9 @@ pub struct ExpectedCluster {
     endpoints: Vec<Endpoint>,
 }
 
+// The SDK's types promise this. A panic cannot leave the identity half set.
+impl std::panic::RefUnwindSafe for ExpectedCluster {}
+
 #[derive(Debug, Default)]
 struct Endpoint {
     address: String,
