@@ -83,11 +83,19 @@ test("pages are complete, text stays text, and a team sees only its own", async 
   );
   await lab.visit("approvals", "<img/src=x>");
   const token = await lab.page.evaluate(() => sessionStorage.getItem("token"));
-  for (const route of ["overview", "groups", "groups?prefix=jobs/", "approvals", "nodes"]) {
+  const filtered = [
+    "overview",
+    "groups",
+    "groups?prefix=jobs/",
+    "approvals",
+    "nodes",
+    "operations",
+  ];
+  for (const route of filtered) {
     assert.doesNotMatch(JSON.stringify(await lab.api(route, token)), /jobs/, route);
     assert.equal((await lab.api(route)).status, 401);
   }
-  for (const route of ["group?name=jobs/1", "shards?name=jobs", "audit", "operations", "history"]) {
+  for (const route of ["group?name=jobs/1", "shards?name=jobs", "audit", "history"]) {
     assert.equal((await lab.api(route, token)).status, 403, route);
   }
   const { groups, approvals_waiting } = await lab.api("overview", token);
