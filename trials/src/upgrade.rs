@@ -250,7 +250,7 @@ impl Bench {
         if level < self.servers.held_level {
             bail!("this program's feature level {level} is below the release's");
         }
-        if let Some((shards, _)) = &self.service {
+        if let Some((shards, _)) = &mut self.service {
             shards.pause_loads().await?;
         }
         self.exchange(2, free).await?;

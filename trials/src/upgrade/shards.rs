@@ -210,11 +210,14 @@ impl Shards {
     }
 
     /// Lets no load finish, and waits until one is under way.
-    pub(super) async fn pause_loads(&self) -> anyhow::Result<()> {
+    pub(super) async fn pause_loads(&mut self) -> anyhow::Result<()> {
         self.hosts.lock().are_loads_paused = true;
-        self.hosts
-            .until("a shard is in mid-move", |it| !it.loading.is_empty())
-            .await
+        let is_loading = |fleet: &Fleet| !fleet.loading.is_empty();
+        tokio::select! {
+            waited = self.hosts.until("a shard is in mid-move", is_loading) => waited,
+            // It ends early only by an error, which says why nothing moves.
+            moved = &mut self.mover => moved?.context("move shards"),
+        }
     }
 
     pub(super) fn resume_loads(&self) {
