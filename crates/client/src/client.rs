@@ -335,7 +335,7 @@ impl Client {
                 // An etcd server does not know the call, but it answers.
                 Ok(Err(error)) => match error.kind {
                     ApiErrorKind::Unreachable => false,
-                    // A server before 0.4.0 would carry out a write that is meant for another cluster.
+                    // Servers before 0.4.0 ignore the identity, so they must get no write.
                     ApiErrorKind::UnknownOutcome => self.identity().is_none(),
                     _ => true,
                 },

@@ -38,7 +38,7 @@ pub fn identity_value(identity: Option<ClusterIdentity>) -> HeaderValue {
     })
 }
 
-/// The cluster to which a client belongs: the one that it was given, or else the first that it learns.
+/// The cluster to which a client belongs: the one that it was given, or else the first it learns.
 #[derive(Debug)]
 pub struct ExpectedCluster {
     identity: SetOnce<(ClusterIdentity, HeaderValue)>,
@@ -51,7 +51,7 @@ pub struct ExpectedCluster {
     endpoints: Vec<Endpoint>,
 }
 
-// The SDK's types promise this. A panic cannot leave the identity half set.
+// The SDK's `Client` must stay unwind safe. A panic cannot leave the identity half set.
 impl std::panic::RefUnwindSafe for ExpectedCluster {}
 
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use crate::backoff::Backoff;
 
 impl Client {
     /// The same client for the cluster with this identity alone, which `quorate status` shows.
-    /// Without one, a client stays with the cluster of most of its endpoints.
+    /// By default, a client uses the cluster to which most of its endpoints belong.
     ///
     /// Endpoints of other clusters are passed over. If all are, calls fail with
     /// [`ApiErrorKind::OtherCluster`], and sessions are lost.
@@ -40,7 +40,8 @@ impl Client {
         self.cluster.known().await
     }
 
-    /// Before the first call, finds the cluster of most endpoints. Concurrent calls share one survey.
+    /// Before the first call, finds the cluster to which most endpoints belong. Concurrent calls
+    /// share one survey.
     pub(crate) async fn choose_cluster(&self) -> Result<(), ApiError> {
         if self.server_count() == 1 || self.identity().is_some() {
             return Ok(());

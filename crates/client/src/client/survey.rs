@@ -1,5 +1,5 @@
-//! Asks all endpoints for their cluster's identity, and takes that of most. The first answer alone
-//! may come from an address that has passed to another cluster.
+//! Asks all endpoints for their cluster's identity, and takes the most frequent. The first answer
+//! alone may come from an address that has passed to another cluster.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::ASK_NEXT_AFTER;
 
-/// Fails without an error if no endpoint answers.
+/// A running or finished survey. `Err(None)`: no endpoint answered. `Err(Some(_))`: a tie.
 pub(super) type Survey = Shared<BoxFuture<'static, Result<(), Option<ApiError>>>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

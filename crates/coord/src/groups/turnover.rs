@@ -29,7 +29,7 @@ pub(super) enum Origin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Turnover {
     token: FencingToken,
-    /// When the group was last known to have no writes. Who left earlier took none along.
+    /// When the group was last known to have no writes. Earlier departures lost no data.
     empty_at: ClusterTime,
     /// The first departure since then.
     first: Option<ClusterTime>,

@@ -28,7 +28,7 @@ pub(super) fn tell(api: &ApiState, response: &mut Response) {
     response.headers_mut().insert(&IDENTITY_HEADER, value);
 }
 
-/// The identity that a request names. The JSON gateway also takes it as it takes other metadata.
+/// The identity header of a request. The JSON gateway also accepts a `Grpc-Metadata-` prefix.
 pub(super) fn expected_by<'a>(headers: &'a HeaderMap, policy: &Policy) -> Option<&'a HeaderValue> {
     let as_metadata = || headers.get("grpc-metadata-quorate-cluster-identity");
     (headers.get(&IDENTITY_HEADER)).or_else(|| policy.has(Tag::Gateway).then(as_metadata)?)

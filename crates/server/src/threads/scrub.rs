@@ -22,7 +22,7 @@ use crate::threads::snapshot::{Job, JobSender, LastStored};
 const PAUSE: Duration = Duration::from_secs(6 * 3600);
 /// Pause after a pass that found damage, to check the repair.
 const PAUSE_DAMAGED: Duration = Duration::from_secs(10);
-/// Pause between two looks for deleted files.
+/// Interval of the check for deleted files.
 const PAUSE_LISTING: Duration = Duration::from_secs(3);
 /// Together with `REST`: at most 8 MiB a second, 28 GiB an hour.
 const PIECE_BYTES: usize = 1024 * 1024;
@@ -82,7 +82,7 @@ impl Scrubber {
     }
 
     /// Has deleted files written again, and returns their number. Stopping instead would lose what
-    /// only memory has. `newest` is the snapshot that the last look found.
+    /// only memory has. `newest` is the snapshot that the previous check found.
     fn replace_deleted(&self, newest: &mut Option<SnapshotMeta>) -> u64 {
         *newest = (*newest).max(self.last_stored.swap(None).as_deref().copied());
         let found = newest_snapshot(&self.snapshots).unwrap_or(*newest);

@@ -61,7 +61,7 @@ pub(crate) enum Job {
 }
 
 pub(crate) type JobSender = Sender<Job>;
-/// The snapshot that was stored last. The scrub thread takes it, and checks that its file stays.
+/// Tells the scrub thread of the newest snapshot, so that it notices if the file is deleted.
 pub(crate) type LastStored = Arc<ArcSwapOption<quorate_storage::SnapshotMeta>>;
 
 pub(crate) struct SnapshotWorker {

@@ -83,7 +83,7 @@ impl<D: Disk> LogReader<D> {
         self.needed.lock().expect("no holder panics")
     }
 
-    /// The name of a segment that the log needs, and that somebody else has deleted.
+    /// The name of a segment that is still in use, but missing from the directory.
     #[must_use]
     pub fn find_deleted(&self) -> Option<String> {
         let before = self.needed().clone();

@@ -146,7 +146,7 @@ impl Search<'_> {
         })
     }
 
-    /// `running` is the epoch of a running fellow.
+    /// `running` is the epoch of another new member that has already started.
     fn of_restores(&self, running: Option<ClusterEpoch>) -> Vec<Evidence> {
         let path = folder_of(self.file).join(RESTORES);
         let text = std::fs::read_to_string(&path).unwrap_or_default();
@@ -156,7 +156,7 @@ impl Search<'_> {
             let [identity, epoch, time, cluster, name] = words[..] else {
                 return None;
             };
-            // Without an identity it may be any cluster's, and a higher epoch does no harm.
+            // Skip a line only if it is surely another cluster's: a higher epoch is harmless.
             let identity = identity.parse::<ClusterIdentity>().ok();
             if (identity.zip(self.saved.identity)).is_some_and(|(its, ours)| its != ours) {
                 return None;
