@@ -181,7 +181,7 @@ async fn leader_that_reaches_no_follower_is_replaced() {
 /// Adds a contender to `g`. Its position is in the file with its name.
 fn contend(cluster: &Cluster, name: &str) -> Process {
     std::fs::write(cluster.directory().join(name), "0 0").unwrap();
-    let position = format!("cat {name}");
+    let position = format!("echo >> {name}.runs; cat {name}");
     let mut command = cluster.quorate(&["contend", "g", "--name", name, "--ttl", "3s"]);
     command.args(["--position-command", &position, "--", "sleep", "600"]);
     command.current_dir(cluster.directory());
@@ -196,7 +196,15 @@ fn contend(cluster: &Cluster, name: &str) -> Process {
 fn start_freshest(cluster: &Cluster) -> [Process; 3] {
     let create = ["group", "create", "g", "--policy", "freshest"];
     cluster.run(&create).ok();
-    NODES.map(|name| contend(cluster, name))
+    let nodes = NODES.map(|name| contend(cluster, name));
+    // Followers count once the leader has reported since they joined. It looks at the group before
+    // each run of its position command, and reports before the next.
+    let runs = || std::fs::read(cluster.directory().join("n1.runs")).map_or(0, |it| it.len());
+    let before = runs();
+    eventually("the leader reports", || {
+        (runs() >= before + 3).then_some(())
+    });
+    nodes
 }
 
 #[test]
