@@ -23,6 +23,10 @@ enum Trial {
 }
 
 fn main() -> ExitCode {
+    tracing_subscriber::fmt()
+        .with_env_filter("quorate_client=warn")
+        .with_writer(std::io::stderr)
+        .init();
     let done = match Trial::parse() {
         Trial::EtcdDiff(options) => etcd_diff::run(&options),
         Trial::Nettest(options) => nettest::run(&options),

@@ -99,6 +99,11 @@ impl Error {
         Self::new(ErrorKind::NotLeader { hint: None }, what)
     }
 
+    /// As a field of a log line. `%error` would leave out the server's reason.
+    pub(crate) fn as_logged(&self) -> &(dyn std::error::Error + 'static) {
+        self
+    }
+
     /// What to do about it.
     #[must_use]
     pub fn kind(&self) -> &ErrorKind {

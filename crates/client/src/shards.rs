@@ -3,15 +3,20 @@
 pub(crate) mod tracker;
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use quorate_types::{GroupName, ReplicaReport, SessionKey, ShardKey};
 use quorate_wire::api::{ApiError, HostReplicas};
 
 use self::tracker::{ShardEvent, ShardTracker};
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::session::{Session, SessionEvent, Shared};
+
+/// Pause after the servers have refused to tell a node its shards.
+const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
 impl Session {
     /// Hosts shards of a set without replica sets, so elections can lose writes: new stores use
@@ -98,18 +103,25 @@ impl Session {
     }
 }
 
-/// Tells the owner what its node hosts, until the session is over.
+/// Tells the owner what its node hosts, until the session is over. A refusal does not end this: the
+/// node would stay a host in the servers' eyes, and never load or delete a shard again.
 async fn follow(shared: Arc<Shared>, session: SessionKey, mut tracker: ShardTracker) {
+    let mut has_warned = false;
     while !shared.is_gone() {
         let revision = tracker.revision();
         let news = shared.until_answered(|| shared.client.take_shards(session, revision));
         let news = match news.await {
             Ok(news) => news,
             Err(error) => {
-                tracing::warn!(%error, "this node no longer learns which shards it hosts");
-                return;
+                if *error.kind() != ErrorKind::SessionLost && !replace(&mut has_warned, true) {
+                    let error = error.as_logged();
+                    tracing::warn!(error, "cannot learn which shards this node hosts; retrying");
+                }
+                tokio::time::sleep(REFUSED_PAUSE).await;
+                continue;
             }
         };
+        has_warned = false;
         for event in tracker.on_news(news) {
             shared.tell(match event {
                 ShardEvent::Host(shard) => SessionEvent::Host { shard },

@@ -44,7 +44,8 @@ pub(crate) struct SnapshotArgs {
 enum Verb {
     /// Save the cluster's state, from one of its servers.
     Save {
-        /// File to write. It replaces only a snapshot of the same cluster, or an empty file.
+        /// File to write. It replaces only an empty file, or a snapshot that has no other cluster's
+        /// identity.
         file: PathBuf,
     },
     /// Check a snapshot, and show what it contains.

@@ -5,8 +5,10 @@ use std::time::Duration;
 use quorate_client::{Client, ClientOptions};
 use quorate_kit::relay::{Cut, Link};
 
+use crate::support::access::fed;
+use crate::support::audit::recorded;
 use crate::support::shard_host::host;
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, eventually, run};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_are_cut_off_beyond_their_ttl_delete_no_shard() {
@@ -45,4 +47,36 @@ async fn nodes_that_are_cut_off_beyond_their_ttl_delete_no_shard() {
         link.cut(false);
         all_host(1 + outage);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_was_refused_for_a_while_learns_its_shards_again() {
+    let cluster = Cluster::single();
+    let create = ["shards", "create", "store", "--count", "2"];
+    eventually("the servers know shards", || {
+        (cluster.run(&create).code == 0).then_some(())
+    });
+    let node = host(cluster.client(), "n1", Duration::from_secs(60));
+    eventually("it hosts both", || {
+        (node.borrow().hosted.len() == 2).then_some(())
+    });
+    fed(&mut cluster.quorate(&["access", "add-user", "ada"]), "pw").ok();
+    cluster.run(&["access", "grant", "ada", "admin"]).ok();
+    recorded(&cluster);
+    cluster.run(&["access", "enable"]).ok();
+    let by_ada = |words: &[&str]| {
+        let mut command = cluster.quorate(&["--user", "ada"]);
+        run(command.args(words).env("QUORATE_PASSWORD", "pw")).ok()
+    };
+    eventually("it is refused", || {
+        by_ada(&["audit", "all"])
+            .contains("TakeShards")
+            .then_some(())
+    });
+    by_ada(&["access", "disable"]);
+    cluster.run(&["shards", "delete", "store", "--yes"]).ok();
+    eventually("it is told", || {
+        (node.borrow().deleted.len() == 2).then_some(())
+    });
+    assert_eq!(node.borrow().sessions, 1);
 }

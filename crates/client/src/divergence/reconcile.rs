@@ -34,7 +34,10 @@ impl Tails {
             let before =
                 std::mem::replace(&mut warned, failure.as_ref().map(|it| it.kind().clone()));
             if let Some(error) = failure.filter(|_| before != warned) {
-                tracing::warn!(%error, "cannot report a divergence; retrying");
+                tracing::warn!(
+                    error = error.as_logged(),
+                    "cannot report a divergence; retrying"
+                );
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -212,7 +212,10 @@ impl<S: ReplicaStorage> ReplicaHost<S> {
                 }
                 Err(error) => error,
             };
-            tracing::warn!(%error, "cannot host shards yet; retrying");
+            tracing::warn!(
+                error = error.as_logged(),
+                "cannot host shards yet; retrying"
+            );
             tokio::time::sleep(RETRY).await;
         }
     }
