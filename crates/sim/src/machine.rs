@@ -81,6 +81,8 @@ pub(crate) struct Server {
     pub(crate) restarting: bool,
     /// One of its writes landed in the wrong place.
     pub(crate) misdirected: bool,
+    /// Where a leader last told this witness to start. It never had the entries up to there.
+    pub(crate) told_start: LogIndex,
     /// A byte rotted while it was stopped.
     pub(crate) rotten: Option<Rotten>,
     /// A byte rotted while it was running.
@@ -160,6 +162,7 @@ impl Server {
             initialized: false,
             restarting: false,
             misdirected: false,
+            told_start: LogIndex(0),
             rotten: None,
             rotting: None,
             restored: None,
@@ -660,6 +663,7 @@ impl World {
                             self.observe_saved(server);
                             self.maybe_rebuild(server);
                         } else if starts {
+                            self.servers[server].told_start = saved;
                             self.stats.fault("witness told where to start");
                         } else {
                             self.observe_dropped(server, saved);

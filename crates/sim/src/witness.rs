@@ -58,8 +58,8 @@ impl World {
         let running = self.servers[witness].running.as_ref();
         let consensus = running.expect("it has just saved").replica.consensus();
         let dropped = consensus.log_start();
-        if dropped.index > saved {
-            return; // A leader has since moved its start, so it never had the entries in between.
+        if dropped.index > saved || dropped.index == self.servers[witness].told_start {
+            return; // A leader has set its start, so it never had the entries before.
         }
         let members = self.checkers.memberships.current().clone();
         if !members.is_member(replica_id(witness)) {
