@@ -25,6 +25,7 @@ enum Trial {
 fn main() -> ExitCode {
     tracing_subscriber::fmt()
         .with_env_filter("quorate_client=warn")
+        .with_ansi(false)
         .with_writer(std::io::stderr)
         .init();
     let done = match Trial::parse() {

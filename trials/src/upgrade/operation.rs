@@ -20,13 +20,13 @@ use super::servers::{ADMIN, Servers};
 use super::shards::{HOSTS, Hosts, Shards};
 use super::{Release, until};
 
-const STEPS: usize = 60;
-/// A step takes three seconds until the file `hurry` exists.
+const STEPS: usize = 30;
+/// A step takes five seconds until the file `hurry` exists.
 const COMMANDS: &str = r#"
 [commands.work]
 run = ["sh", "-c", """
 echo begin $QUORATE_NODE $QUORATE_STEP >> journal
-test -e hurry && sleep 0.05 || sleep 3
+test -e hurry && sleep 0.05 || sleep 5
 echo end $QUORATE_NODE $QUORATE_STEP >> journal
 """]
 "#;

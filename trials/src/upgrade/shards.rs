@@ -70,7 +70,8 @@ impl Fleet {
 
     fn on_event(&mut self, host: Host, event: SessionEvent) -> anyhow::Result<()> {
         match event {
-            SessionEvent::Host { shard } if !self.has_copy(host, &shard.shard) => {
+            // A replica that is removed and placed here again at once shows only in `loads`.
+            SessionEvent::Host { shard } if shard.loads || !self.has_copy(host, &shard.shard) => {
                 self.loading.insert((host, shard.shard));
             }
             SessionEvent::Unhost { shard } => {
