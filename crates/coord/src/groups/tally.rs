@@ -87,6 +87,8 @@ pub(super) struct Tally {
     pub(super) answers: Vec<Answer>,
     pub(super) silent: Vec<NodeName>,
     is_overdue: bool,
+    /// The displaced voters that may have data, if all are known.
+    displaced: Option<Vec<NodeName>>,
 }
 
 impl Tally {
@@ -232,9 +234,11 @@ impl Tally {
             true => least,
             false => least.max(voters.len().saturating_sub(spare)),
         };
+        let have_answered = |nodes: &[NodeName]| nodes.iter().all(|node| self.has_answer(node));
         let has_seen_all = !voters.is_empty()
-            && memory.is_none_or(|memory| !memory.has_displaced_voter())
-            && voters.iter().all(|node| self.has_answer(node))
+            && (memory.is_none_or(|memory| !memory.has_displaced_voter())
+                || self.displaced.as_deref().is_some_and(have_answered))
+            && have_answered(voters)
             && self.answers.len() >= least;
         if counted.len() < needed && !has_seen_all {
             let is_missing = |node: &&NodeName| counted.iter().all(|answer| answer.node != **node);
@@ -258,6 +262,7 @@ impl<'a> GroupReader<'a> {
             answers: Vec::new(),
             silent: Vec::new(),
             is_overdue,
+            displaced: self.groups.displaced_voters(group.id),
         };
         for (session, position) in group.tenure.iter().flat_map(|tenure| tenure.asked.iter()) {
             // Sessions that end together leave the poll one after the other.

@@ -5,7 +5,7 @@
 //! empty disk. Such nodes name no copy, so their session stands for it.
 
 use imbl::OrdMap;
-use quorate_types::{ClusterTime, EPHEMERAL_LABEL, FencingToken, SessionId};
+use quorate_types::{ClusterTime, EPHEMERAL_LABEL, FencingToken, NodeName, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::groups::eligibility::ContenderFacts;
@@ -13,6 +13,8 @@ use crate::groups::group::Group;
 use crate::groups::voters::VOTER_AWAY_MS;
 use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::level::Rule;
+
+const DISPLACED_MAX: usize = 16;
 
 /// What is known of the copy behind an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +28,7 @@ pub(super) enum Origin {
 }
 
 /// When contenders left during the last active tenure. Its end counts as a departure.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Turnover {
     token: FencingToken,
     /// When the group was last known to have no writes. Earlier departures lost no data.
@@ -36,6 +38,9 @@ struct Turnover {
     last: ClusterTime,
     /// Whether any contender had a name that it keeps.
     has_names: bool,
+    /// The voters that have left since `empty_at`, and whose places newcomers have taken. A full
+    /// list may lack some.
+    displaced: Vec<NodeName>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +53,11 @@ fn is_ephemeral(facts: &ContenderFacts<'_>) -> bool {
 }
 
 impl GroupStore {
+    pub(super) fn displaced_voters(&self, id: GroupId) -> Option<Vec<NodeName>> {
+        let displaced = &self.turnovers.0.get(&id)?.displaced;
+        (displaced.len() < DISPLACED_MAX).then(|| displaced.clone())
+    }
+
     pub(super) fn forget_turnover(&mut self, id: GroupId) {
         if self.turnovers.0.contains_key(&id) {
             self.turnovers.0.remove(&id);
@@ -109,16 +119,26 @@ impl GroupWriter<'_> {
             last: self.now.time,
             has_names: known.is_some_and(|known| known.has_names)
                 || (self.reader().contenders(group)).any(|facts| !is_ephemeral(&facts)),
+            displaced: known.map_or_else(Vec::new, |known| known.displaced.clone()),
         }
     }
 
     /// Call it before a contender leaves a led group, and before the tenure ends. The contender may
     /// have been gone since `left_at`.
-    pub(super) fn note_departure(&mut self, id: GroupId, left_at: ClusterTime) {
+    pub(super) fn note_departure(
+        &mut self,
+        id: GroupId,
+        left_at: ClusterTime,
+        displaced: Vec<(NodeName, ClusterTime)>,
+    ) {
         let group = self.groups.by_id(id);
         if self.may_lack_writes(group) {
             let mut turnover = self.turnover(group);
             turnover.first = Some(turnover.first.map_or(left_at, |first| first.min(left_at)));
+            let since = turnover.empty_at;
+            let recent = displaced.into_iter().filter(|(_, at)| *at >= since);
+            turnover.displaced.extend(recent.map(|(node, _)| node));
+            turnover.displaced.truncate(DISPLACED_MAX);
             self.groups.turnovers.0.insert(id, turnover);
         }
     }
@@ -129,6 +149,7 @@ impl GroupWriter<'_> {
         if self.counts_by_copy(group) {
             let mut turnover = self.turnover(group);
             (turnover.empty_at, turnover.first) = (self.now.time, None);
+            turnover.displaced.clear();
             self.groups.turnovers.0.insert(id, turnover);
             // At level 3, a full answer at 0 has set it.
             self.groups.poll_memory_mut(id).has_seen_data = false;

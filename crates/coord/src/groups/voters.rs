@@ -77,7 +77,13 @@ impl PollMemory {
     }
 
     /// A newcomer takes the place of the node that left first, so changing names add no voters.
-    fn note_contenders(&mut self, nodes: Vec<NodeName>, now: ClusterTime) {
+    /// Returns those that lose their places, each with the time when it left.
+    fn note_contenders(
+        &mut self,
+        nodes: Vec<NodeName>,
+        now: ClusterTime,
+    ) -> Vec<(NodeName, ClusterTime)> {
+        let mut displaced = Vec::new();
         for voter in &mut self.voters {
             if nodes.contains(&voter.node) {
                 voter.seen_at = now;
@@ -92,11 +98,13 @@ impl PollMemory {
             match departed.min_by_key(|voter| voter.seen_at) {
                 Some(place) => {
                     self.displaced_at = self.displaced_at.max(Some(place.seen_at));
-                    *place = voter;
+                    let left = std::mem::replace(place, voter);
+                    displaced.push((left.node, left.seen_at));
                 }
                 None => self.voters.push(voter),
             }
         }
+        displaced
     }
 }
 
@@ -228,9 +236,9 @@ impl GroupWriter<'_> {
         let nodes = nodes.filter(|_| !self.shards.is_shard(id)).collect();
         let (now, revision) = (self.now.time, self.now.revision_next());
         let memory = self.groups.poll_memory_mut(id);
-        memory.note_contenders(nodes, now);
+        let displaced = memory.note_contenders(nodes, now);
         memory.changed = revision;
-        self.note_departure(id, left_at);
+        self.note_departure(id, left_at, displaced);
     }
 
     /// Records the contenders of each group that a session is about to leave.
