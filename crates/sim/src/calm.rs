@@ -159,9 +159,12 @@ impl World {
                     self.end();
                     return;
                 }
-                if now.since(quiet.since) > CONVERGE_BOUND {
+                // A watcher may replay all revisions, one in each of its steps.
+                let replay = Duration::from_millis(if told { 0 } else { 20 * quiet.revision });
+                let bound = CONVERGE_BOUND + replay;
+                if now.since(quiet.since) > bound {
                     let what = format!(
-                        "{CONVERGE_BOUND:?} after callers paused (idle: {idle}, watchers up to date: {told}), some replicas have not applied {}: {}",
+                        "{bound:?} after callers paused (idle: {idle}, watchers up to date: {told}), some replicas have not applied {}: {}",
                         quiet.committed,
                         self.picture()
                     );

@@ -157,7 +157,13 @@ impl Best {
             };
             // A rival that became eligible by this entry may have been too late.
             let was = earlier.and_then(|group| surely_electable(before, history, group, *session));
-            if was.is_none() || left.contains(&rival.spec.name) {
+            // So may a priority: deadlines fire before the entry's command.
+            let is_reranked = |session| {
+                let priority = |group: &Group| Some(group.contenders.get(session)?.priority);
+                (earlier.and_then(priority)).is_some_and(|old| Some(old) != priority(group))
+            };
+            let is_late = was.is_none() || is_reranked(session) || is_reranked(&holder);
+            if is_late || left.contains(&rival.spec.name) {
                 continue;
             }
             // A step does not leave a group to a node that may be down.

@@ -60,6 +60,7 @@ impl Spread {
                 return self.on_moved(entry, group, before, after);
             }
             (Some(_), _) => return Ok(()),
+            (None, _) if entry.events.iter().any(replaces_successor) => return Ok(()),
             (None, _) => {}
         }
         let Some((envelope, Ok(reply))) = envelope.zip(outcome) else {
@@ -134,6 +135,11 @@ impl Spread {
         let what = format!("{key:?} moves from a node with {left} to one that then has {right}");
         Err(violation(entry, &what))
     }
+}
+
+/// A handover that gets another successor changes the loads, after the moves were chosen.
+fn replaces_successor(event: &Event) -> bool {
+    matches!(event, Event::Directive { directive, .. } if *directive.kind == DirectiveKind::StandBy)
 }
 
 /// The weight that a node carries once pending handovers are done.
