@@ -24,7 +24,7 @@ enum Trial {
 
 fn main() -> ExitCode {
     tracing_subscriber::fmt()
-        .with_env_filter("quorate_client=warn")
+        .with_env_filter("quorate_client=warn,quorate_client::unreachable=off")
         .with_ansi(false)
         .with_writer(std::io::stderr)
         .init();
