@@ -177,6 +177,11 @@ rules! {
     EmptyAnswersCountByCopy = 4,
     /// A split or merge makes way for the repair of a shard that cannot acknowledge writes.
     RepairsPrecedeGiving = 4,
+    /// A replica set's first poll ignores an answer that a node gives while a step restarts it.
+    RestartingFoundersAnswerLater = 4,
+
+    /// A replica set with the label for it elects the newest data once all members have answered.
+    SetsRecover = 4,
 }
 
 impl Rule {

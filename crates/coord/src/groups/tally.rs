@@ -10,6 +10,7 @@ use crate::groups::group::Group;
 use crate::groups::turnover::Origin;
 use crate::groups::voters::PollMemory;
 use crate::groups::{GroupId, GroupReader};
+use crate::level::Rule;
 
 /// Whose answers count.
 pub(crate) enum Electorate<'a> {
@@ -305,6 +306,17 @@ impl<'a> GroupReader<'a> {
             };
             Electorate::Nodes { voters, spare }
         })
+    }
+
+    /// Whether a step may be about to wipe a node that would be a new set's only member. Its answer
+    /// must not be kept until that step has ended.
+    pub(super) fn may_be_wiped_founder(&self, id: GroupId, node: &NodeName) -> bool {
+        self.now.has(Rule::RestartingFoundersAnswerLater)
+            && self.nodes.facts(node).steps().is_restarting
+            && matches!(
+                self.electorate(self.groups.by_id(id)),
+                Electorate::Founders(_)
+            )
     }
 
     /// Whether a session may answer a group's poll for this copy.
