@@ -70,10 +70,10 @@ pub use quorate_types::{
     Assignment, ClusterIdentity, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL,
     FencingToken, GroupName, HostedShard, Lag, MaintenanceWindow, Member, NameError, NodeHealth,
     NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
-    OperationStage, OperationStep, PollAnswer, ReplicaDirective, ReplicaId, ReplicaReport,
-    ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId, SetChange, ShardId,
-    ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots, StepCondition, StepOrder,
-    StepOutcome, StepPlace, StepReport, TenureNumber, Time, slot_of,
+    OperationStage, OperationStep, PollAnswer, RECOVERY_LABEL, ReplicaDirective, ReplicaId,
+    ReplicaReport, ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId,
+    SetChange, ShardId, ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots,
+    StepCondition, StepOrder, StepOutcome, StepPlace, StepReport, TenureNumber, Time, slot_of,
 };
 pub use quorate_types::{PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL};
 pub use quorate_wire::api;

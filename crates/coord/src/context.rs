@@ -87,6 +87,8 @@ pub(crate) struct Notes {
     pub(crate) made: Option<Change>,
     /// Steps of operations that ended, and operations.
     pub(crate) steps: Vec<Change>,
+    /// What the servers have decided in an operator's place.
+    pub(crate) decisions: Vec<Change>,
     /// The first event of the background work after the command, such as spreading leaders.
     pub(crate) background_from: Option<usize>,
 }

@@ -93,6 +93,9 @@ pub(crate) fn sentence(message: &M) -> String {
         }
         M::PolicyOfSet => "its policy is that of its set; use `quorate shards change`".into(),
         M::AcceptLoss { name } => format!("accept the loss of writes in {name:?}"),
+        M::Recovered { name, node } => format!(
+            "{name:?} recovers from the newest remaining data, on {node:?}; its last writes may be lost"
+        ),
         M::ServerOverloaded { server, why } => format!("server {server} is overloaded: {why}"),
         M::OverloadOver { server } => format!("the overload of server {server} is over"),
         M::PinMode { mode: Some(mode) } => format!("pin the mode `{mode}`"),

@@ -112,6 +112,7 @@ pub(crate) fn sentence(message: &M) -> String {
         | M::DivergenceIs { .. }
         | M::DivergenceIsBusy
         | M::AcceptLoss { .. }
+        | M::Recovered { .. }
         | M::ReleaseName { .. } => String::new(),
         M::SingleSlot => "it has a single slot".into(),
         M::LastShard => "no shard has the slots after its own".into(),

@@ -345,6 +345,10 @@ pub enum Message {
     AcceptLoss {
         name: GroupName,
     },
+    Recovered {
+        name: GroupName,
+        node: NodeName,
+    },
     ReleaseName {
         node: NodeName,
     },

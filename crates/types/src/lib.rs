@@ -49,7 +49,7 @@ pub use shard::{
 };
 pub use spec::{
     BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, GroupSpec,
-    NodeAdmission, OverduePolicy, REASON_BYTES_MAX, SPEC_BYTES_MAX, TransferMode,
+    NodeAdmission, OverduePolicy, REASON_BYTES_MAX, RECOVERY_LABEL, SPEC_BYTES_MAX, TransferMode,
 };
 pub use tenure::{
     Cause, Directive, DirectiveKind, FaultReport, GroupKey, Part, Phase, Position, Predecessor,

@@ -220,7 +220,8 @@ pub struct PollAnswer {
     /// The last version that this copy confirmed as the leader.
     pub confirmed: Revision,
     /// Whether the copy gets a new id whenever it may have lost writes, even by an older disk. Then
-    /// the last leader's answer is enough in a new session too.
+    /// the last leader's answer is enough in a new session too. A set recovers by itself only if
+    /// all answers say so, so a copy whose position may be far too low does not.
     pub detects_loss: bool,
 }
 

@@ -12,6 +12,9 @@ pub const SPEC_BYTES_MAX: usize = 64 * 1024;
 pub const BATCH_MAX: usize = 10_000;
 /// The label of a node whose name is never used again. Its cordon or drain ends with its session.
 pub const EPHEMERAL_LABEL: &str = "quorate.ephemeral";
+/// In a group's `prefer`, this label lets its replica set elect the newest remaining data once all
+/// members have answered (docs/internals/failover.md#recovery). No node has it.
+pub const RECOVERY_LABEL: &str = "quorate/recovers";
 /// Longest reason in a fault report, in bytes.
 pub const REASON_BYTES_MAX: usize = 256;
 

@@ -118,7 +118,8 @@ impl AuditWriter<'_> {
             self.note_wall(envelope.wall);
             let is_internal = envelope.request == RequestKey::Internal;
             let trace = Some(envelope.trace).filter(|_| is_internal);
-            let found = self.take_noted(cx, None, cx.events.len());
+            let mut found = self.take_noted(cx, None, cx.events.len());
+            found.changes.append(&mut cx.notes.decisions);
             self.add_items(&servers(), trace.unwrap_or_default(), found, cx.events);
         }
         cx.notes = self.begin_notes(cx.events.len());
@@ -228,6 +229,7 @@ impl AuditWriter<'_> {
             self.add_item(approver, envelope.trace, decision, Vec::new(), cx.events);
         }
         self.add_items(&by, envelope.trace, found, cx.events);
+        unordered.changes.append(&mut cx.notes.decisions);
         self.add_items(&servers(), TraceId::default(), unordered, cx.events);
     }
 

@@ -237,7 +237,13 @@ fn judged(group: &Group, bid: &Bid, holder: Option<&Bid>) -> Option<Exclusion> {
     }
     let holder = holder?;
     let won_by = group.tenure.as_ref().and_then(|t| t.won_by);
-    if let Some(by @ (Criterion::Ordered | Criterion::Succession | Criterion::Position)) = won_by {
+    if let Some(
+        by @ (Criterion::Ordered
+        | Criterion::Succession
+        | Criterion::Position
+        | Criterion::Recovery),
+    ) = won_by
+    {
         return Some(Exclusion::Outranked { by });
     }
     let (ordering, by) = holder.compare(bid, &group.key.name);

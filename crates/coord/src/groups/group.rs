@@ -57,6 +57,8 @@ pub enum Criterion {
     Load,
     /// The rendezvous hash of group and node, all else being equal.
     Hash,
+    /// Too few copies had kept their votes, and its data were the newest that remained.
+    Recovery,
 }
 
 /// The chosen successor of a draining holder.

@@ -1,15 +1,17 @@
-//! The way out of a blocked poll: an operator accepts that writes may be lost, and the contender
-//! with the newest remaining data leads.
+//! The way out of a blocked poll: an operator accepts that writes may be lost, now or in advance,
+//! and the contender with the newest remaining data leads.
 
+use quorate_record::{Change, Subject};
 use quorate_text::Message;
-use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
+use quorate_types::{DataPosition, GroupName, NodeName, Phase, RECOVERY_LABEL, Revision};
 
 use crate::context::Context;
 use crate::groups::elect::{Bid, best};
 use crate::groups::group::{Criterion, Group};
 use crate::groups::tally::{Answer, Electorate, PollBlock};
 use crate::groups::verdict::Poll;
-use crate::groups::{GroupReader, GroupWriter};
+use crate::groups::{GroupId, GroupReader, GroupWriter};
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, moving};
 
 /// A group that stays without a leader unless missing data returns or its loss is accepted.
@@ -104,9 +106,52 @@ impl<'a> GroupReader<'a> {
         let (bid, _) = best(fresh, &poll.contest.group.key.name)?;
         Some((bid, highest))
     }
+
+    /// The survivor of a replica set that recovers by itself, once waiting can gain nothing: every
+    /// node that may have acknowledged a write has answered, with a position that it trusts.
+    pub(super) fn recovers_by(&self, group: &'a Group) -> Option<Bid> {
+        let is_wanted = (group.spec.prefer.iter()).any(|(label, _)| label == RECOVERY_LABEL);
+        if !is_wanted || !self.now.has(Rule::SetsRecover) {
+            return None;
+        }
+        let poll = self.poll(group, true);
+        // After a restore, the members may be others than the servers know.
+        let Electorate::Members {
+            set,
+            restored: None,
+            ..
+        } = poll.electorate
+        else {
+            return None;
+        };
+        // The newcomers of a set that is too small to acknowledge a write replicate already.
+        let nodes = match set.members.len() <= set.acks as usize {
+            true => self.shards.nodes_with_replica(group.id),
+            false => set.members.iter().map(|member| &member.node).collect(),
+        };
+        let has_answered = |node: &&NodeName| {
+            let mut answers = poll.tally.answers.iter();
+            answers.any(|answer| answer.node == **node && answer.full.detects_loss)
+        };
+        let lacks_votes = matches!(poll.decide(), Err(PollBlock::Votes { .. }));
+        let survivor =
+            (lacks_votes && nodes.iter().all(has_answered)).then(|| self.survivor(&poll));
+        survivor.flatten().map(|(bid, _)| bid)
+    }
 }
 
 impl GroupWriter<'_> {
+    /// Elects the survivor that [`GroupReader::recovers_by`] has named, and records that.
+    pub(super) fn recover(&mut self, cx: &mut Context<'_>, id: GroupId, bid: &Bid) {
+        let (name, node) = (self.groups.by_id(id).key.name.clone(), bid.node.clone());
+        cx.notes.decisions.push(Change::Ordered {
+            on: vec![Subject::Group(name.clone()), Subject::Node(node.clone())],
+            what: Message::Recovered { name, node }.into(),
+            approvals: None,
+        });
+        self.elect_polled(cx, id, bid, Criterion::Recovery, true);
+    }
+
     /// Elects the survivor of each blocked group that has been in the same poll, and lost no
     /// contender or copy, since the revision `seen`. So an approval that comes late cannot accept a
     /// greater loss, or that of a group which the preview did not list.

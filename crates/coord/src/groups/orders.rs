@@ -241,7 +241,8 @@ impl GroupWriter<'_> {
     /// Moves a group on from a closed node that was elected for its data, or as a last resort.
     pub(super) fn hand_back(&mut self, cx: &mut Context<'_>, id: GroupId) {
         let tenure = self.groups.by_id(id).tenure.as_ref();
-        let is_for_data = tenure.is_some_and(|tenure| tenure.won_by == Some(Criterion::Position));
+        let won_by = tenure.and_then(|tenure| tenure.won_by);
+        let is_for_data = matches!(won_by, Some(Criterion::Position | Criterion::Recovery));
         let Some(node) = tenure.and_then(|tenure| self.sessions.node(tenure.node.as_ref()?)) else {
             return;
         };

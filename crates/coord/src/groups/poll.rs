@@ -98,6 +98,7 @@ impl GroupWriter<'_> {
                 self.note_silent(id, at_deadline);
                 self.elect_polled(cx, id, &bid, criterion, false);
             }
+            None if let Some(bid) = self.reader().recovers_by(group) => self.recover(cx, id, &bid),
             None if at_deadline => {
                 if self.now.has(Rule::CountedPolls) {
                     self.groups.poll_memory_mut(id).repeats = true;
@@ -121,7 +122,7 @@ impl GroupWriter<'_> {
         }
     }
 
-    /// Ends a poll with its winner. `is_loss`: an operator accepted that it may lack writes.
+    /// Ends a poll with its winner. `is_loss`: it may lack acknowledged writes.
     pub(super) fn elect_polled(
         &mut self,
         cx: &mut Context<'_>,

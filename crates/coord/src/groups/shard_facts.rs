@@ -37,6 +37,9 @@ pub(crate) trait ShardFacts {
     /// The nodes whose copy of a shard was complete at some time.
     fn nodes_with_data(&self, id: GroupId) -> Vec<&NodeName>;
 
+    /// The nodes that have a replica of a shard, in whatever state.
+    fn nodes_with_replica(&self, id: GroupId) -> Vec<&NodeName>;
+
     /// The copy that a node's session has reported, in a shard with a replica set.
     fn copy_of(&self, id: GroupId, node: &NodeName, session: SessionId) -> Option<CopyFacts>;
 
@@ -69,7 +72,7 @@ pub(crate) struct CopyFacts {
 pub(crate) enum GroupNotice {
     /// A node contends, or has changed its spec.
     Contending(NodeName),
-    /// A poll has its winner. `is_loss`: an operator accepted that it may lack writes.
+    /// A poll has its winner. `is_loss`: it may lack acknowledged writes.
     PollWon {
         node: NodeName,
         answer: PollAnswer,

@@ -106,6 +106,10 @@ impl ShardFacts for ShardStore {
         self.nodes_where(id, Replica::has_data)
     }
 
+    fn nodes_with_replica(&self, id: GroupId) -> Vec<&NodeName> {
+        self.nodes_where(id, |_| true)
+    }
+
     fn copy_of(&self, id: GroupId, node: &NodeName, session: SessionId) -> Option<CopyFacts> {
         let membership = self.membership_of(id)?;
         let standing = membership.standing.get(node)?;

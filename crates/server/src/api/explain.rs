@@ -304,6 +304,9 @@ fn criterion(by: coord::Criterion) -> &'static str {
         coord::Criterion::Ordered => "an order named it",
         coord::Criterion::Succession => "it caught up as the chosen successor",
         coord::Criterion::Position => "its data were the freshest",
+        coord::Criterion::Recovery => {
+            "too few copies had kept their votes, and its data were the newest that remained"
+        }
         coord::Criterion::Priority => "its priority was the highest",
         coord::Criterion::Locality => "its labels matched the preferred ones best",
         coord::Criterion::Load => "its node had the lowest load for its weight",

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_consensus::Role;
-use quorate_coord::{Overload, ShardHealth};
+use quorate_coord::{Criterion, Overload, ShardHealth};
 use quorate_replica::{PlannerFault, Status};
-use quorate_types::ClusterMode;
+use quorate_types::{ClusterMode, GroupName};
 use quorate_wire::api::Warning;
 
 use crate::operation_watch::OperationHealth;
@@ -17,6 +17,8 @@ use crate::witness::too_far_behind;
 const DAMAGE_SHOWN: Duration = Duration::from_hours(24);
 /// How long a full port is named after a connection last found it so.
 const FULL_PORT_SHOWN: Duration = Duration::from_secs(10);
+/// How long a recovery is named, if its tenure lasts.
+const RECOVERY_SHOWN_MS: u64 = 3_600_000;
 
 /// The problems of this server.
 pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> {
@@ -103,6 +105,7 @@ pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> V
     if status.role == Role::Leader {
         warnings.extend(of_alarms(version));
         warnings.extend(of_restore(version));
+        warnings.extend(of_recoveries(version, |_| true));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_divergences(super::divergences::count(&version.state)));
@@ -120,6 +123,26 @@ pub(super) fn of_restore(version: &Version) -> Option<Warning> {
         );
         Warning::new("restore_wait", message)
     })
+}
+
+/// The first sets that have lately recovered by themselves, among those that the caller may see.
+pub(super) fn of_recoveries(
+    version: &Version,
+    is_visible: impl Fn(&GroupName) -> bool,
+) -> impl Iterator<Item = Warning> {
+    let sets = version.state.shards().sets().map(|(set, _)| set);
+    let recovered = sets.filter(move |set| is_visible(set)).filter_map(|set| {
+        let shard = GroupName::new(&format!("{set}/0000")).ok()?;
+        let tenure = version.state.group(&shard)?.tenure.as_ref()?;
+        let left_ms = version.ms_until(tenure.granted_at.plus_ms(RECOVERY_SHOWN_MS))?;
+        (tenure.won_by == Some(Criterion::Recovery) && left_ms > 0).then(|| {
+            let message = format!(
+                "set {set} has recovered from its newest remaining data, so its last writes may be lost; see `quorate divergence list`"
+            );
+            Warning::new("set_recovered", message)
+        })
+    });
+    recovered.take(10)
 }
 
 fn of_mode(overload: &Overload) -> Option<Warning> {

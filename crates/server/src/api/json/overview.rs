@@ -192,6 +192,9 @@ impl Ask {
             )
         }));
         all.extend(self.paused_databases());
+        all.extend(warnings::of_recoveries(&self.version, |set| {
+            shards::may_view_set(&self.version.state, &self.caller, set)
+        }));
         all.extend(self.filling_key_space());
         all.extend(warnings::of_alarms(&self.version));
         all.extend(warnings::of_restore(&self.version));
