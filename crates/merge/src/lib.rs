@@ -2,12 +2,14 @@
 //!
 //! Deliberately absent: I/O and clocks, so that the simulator runs this code.
 
+mod glob;
 mod keys;
 mod merger;
 mod rules;
 mod step;
 mod write;
 
+pub use glob::matches_glob;
 pub use keys::KeyFilter;
 pub use merger::Merger;
 pub use rules::{Rules, RulesError, Strategy};

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use wildcard::Wildcard;
 
+use crate::glob::matches_glob;
 use crate::write::Change;
 
 const RULES_MAX: usize = 1_000;
@@ -30,7 +31,8 @@ pub enum Strategy {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Rule {
-    keys: Spanned<String>,
+    keys: Option<Spanned<String>>,
+    glob: Option<Spanned<String>>,
     db: Option<u32>,
     pub(crate) merge: Strategy,
     min: Option<Spanned<f64>>,
@@ -43,7 +45,7 @@ struct File {
     #[serde(default)]
     automatic: bool,
     #[serde(default)]
-    rule: Vec<Rule>,
+    rule: Vec<Spanned<Rule>>,
 }
 
 /// A mistake in a rules file.
@@ -58,7 +60,46 @@ pub struct RulesError {
 #[derive(Default)]
 pub struct Rules {
     is_automatic: bool,
-    rules: Vec<(Wildcard<'static>, Rule)>,
+    rules: Vec<(Pattern, Rule)>,
+    warnings: Vec<RulesError>,
+}
+
+/// The keys of a rule.
+enum Pattern {
+    /// Given by `keys`, where `[` is not special.
+    Wildcard(String, Wildcard<'static>),
+    Glob(String),
+}
+
+impl Pattern {
+    fn text(&self) -> &str {
+        match self {
+            Self::Wildcard(text, _) | Self::Glob(text) => text,
+        }
+    }
+
+    fn is_match(&self, key: &[u8]) -> bool {
+        match self {
+            Self::Wildcard(_, wildcard) => wildcard.is_match(key),
+            Self::Glob(text) => matches_glob(text.as_bytes(), key),
+        }
+    }
+
+    fn has_class(&self) -> bool {
+        matches!(self, Self::Glob(text) if text.contains('['))
+    }
+
+    /// Whether it certainly matches all keys that `later` does.
+    fn hides(&self, later: &Self) -> bool {
+        let is_plain = !self.text().contains(['?', '\\']) && !self.has_class();
+        // What precedes a class is all that is known of its keys.
+        let known = match later.text().split_once('[').filter(|_| later.has_class()) {
+            Some((start, _)) => format!("{start}*"),
+            None => later.text().to_owned(),
+        };
+        self.text() == later.text() && self.has_class() == later.has_class()
+            || is_plain && self.is_match(known.as_bytes())
+    }
 }
 
 impl Rule {
@@ -66,11 +107,9 @@ impl Rule {
         [&self.min, &self.max].map(|it| it.as_ref().map(|it| *it.get_ref()))
     }
 
-    /// Returns the compiled pattern, or the byte offset and cause of a mistake.
-    fn check(
-        &self,
-        earlier: &[(Wildcard<'static>, Self)],
-    ) -> Result<Wildcard<'static>, (usize, String)> {
+    /// Returns the compiled pattern, or the byte offset and cause of a mistake. The rule begins at
+    /// `start`.
+    fn check(&self, start: usize, earlier: &[(Pattern, Self)]) -> Result<Pattern, (usize, String)> {
         let [min, max] = self.bounds();
         for bound in self.min.iter().chain(&self.max) {
             let cause = match self.merge {
@@ -81,26 +120,43 @@ impl Rule {
             };
             return Err((bound.span().start, cause.into()));
         }
-        let (at, keys) = (self.keys.span().start, self.keys.get_ref());
-        // Refuse a rule that an earlier one shadows: its bounds would never be checked.
-        let hides = |(pattern, rule): &&(Wildcard<'_>, Self)| {
-            let is_plain = !rule.keys.get_ref().contains(['?', '\\']);
-            (rule.db.is_none() || rule.db == self.db)
-                && (rule.keys.get_ref() == keys || is_plain && pattern.is_match(keys.as_bytes()))
+        let (at, pattern) = match (&self.keys, &self.glob) {
+            (None, Some(glob)) => (glob.span().start, Pattern::Glob(glob.get_ref().clone())),
+            (Some(keys), None) => {
+                let (at, text) = (keys.span().start, keys.get_ref().clone());
+                let wildcard = Wildcard::from_owned(text.clone().into_bytes());
+                let wildcard = wildcard.map_err(|error| (at, error.to_string()))?;
+                (at, Pattern::Wildcard(text, wildcard))
+            }
+            _ => return Err((start, "a rule needs either `glob` or `keys`".into())),
         };
-        if let Some((_, rule)) = earlier.iter().find(hides) {
-            return Err((
-                at,
-                format!(
-                    "the earlier rule for {:?} takes all its keys; move this one up",
-                    rule.keys.get_ref()
-                ),
-            ));
+        // Refuse a rule that an earlier one shadows: its bounds would never be checked.
+        let hides = |(earlier, rule): &&(Pattern, Self)| {
+            (rule.db.is_none() || rule.db == self.db) && earlier.hides(&pattern)
+        };
+        if let Some((earlier, _)) = earlier.iter().find(hides) {
+            let keys = earlier.text();
+            let cause =
+                format!("the earlier rule for {keys:?} takes all its keys; move this one up");
+            return Err((at, cause));
         }
         if earlier.len() == RULES_MAX {
             return Err((at, format!("a file may have {RULES_MAX} rules")));
         }
-        Wildcard::from_owned(keys.clone().into_bytes()).map_err(|error| (at, error.to_string()))
+        Ok(pattern)
+    }
+
+    /// The byte offset and cause of what is probably a mistake.
+    fn doubt(&self) -> Option<(usize, String)> {
+        let keys = self.keys.as_ref()?;
+        let (text, at) = (keys.get_ref(), keys.span().start);
+        text.split_once('[')?.1.contains(']').then(|| {
+            let cause = format!(
+                "`keys` takes the brackets of {text:?} as plain text; write `glob` for a class of \
+                 characters, or `glob` with `\\[` for a bracket"
+            );
+            (at, cause)
+        })
     }
 }
 
@@ -119,14 +175,23 @@ impl Rules {
             .map_err(|it| error((it.valid_up_to(), "it is not UTF-8; save it as that".into())))?;
         let file: File = toml::from_str(text)
             .map_err(|it| error((it.span().map_or(0, |span| span.start), it.message().into())))?;
-        let mut rules = Vec::new();
+        let (mut rules, mut warnings) = (Vec::new(), Vec::new());
         for rule in file.rule {
-            rules.push((rule.check(&rules).map_err(error)?, rule));
+            let (start, rule) = (rule.span().start, rule.into_inner());
+            warnings.extend(rule.doubt().map(error));
+            rules.push((rule.check(start, &rules).map_err(error)?, rule));
         }
         Ok(Self {
             is_automatic: file.automatic,
             rules,
+            warnings,
         })
+    }
+
+    /// The rules that are valid, but probably match other keys than their author meant.
+    #[must_use]
+    pub fn warnings(&self) -> &[RulesError] {
+        &self.warnings
     }
 
     /// Whether each new tail is merged without an operator's order.
@@ -171,11 +236,35 @@ mod tests {
                 "line 5: the earlier rule",
             ),
             ("[[rule]]\nkeys = 'b'", "line 4: missing field `merge`"),
+            ("[[rule]]\nmerge = 'add'", "line 4: a rule needs either"),
+            (
+                "[[rule]]\nglob = 'a:[0-9]'\nmerge = 'hold'",
+                "line 5: the earlier rule",
+            ),
         ] {
             let error = Rules::parse(format!("{first}{more}").as_bytes())
                 .err()
                 .unwrap();
             assert!(error.to_string().starts_with(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn brackets_are_a_class_in_glob_and_text_with_a_warning_in_keys() {
+        let text = "[[rule]]\nkeys = 's:[0-9]*'\nmerge = 'hold'\n\
+                    [[rule]]\nglob = 's:[0-9]*'\nmerge = 'add'";
+        let rules = Rules::parse(text.as_bytes()).unwrap();
+        let merge_of = |key: &str| {
+            let change = Change::new(key.into(), crate::Effect::Other, Vec::new());
+            rules.find(&change).map(|rule| rule.merge)
+        };
+        assert_eq!(
+            ["s:[0-9]", "s:1", "s:x"].map(merge_of),
+            [Some(Strategy::Hold), Some(Strategy::Add), None]
+        );
+        let [warning] = rules.warnings() else {
+            panic!("{:?}", rules.warnings());
+        };
+        assert!(warning.to_string().starts_with("line 2: `keys` takes"));
     }
 }
