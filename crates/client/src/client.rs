@@ -208,6 +208,14 @@ impl Client {
         }
     }
 
+    /// Gives this client and its clones another password for their next login. It does nothing
+    /// without [`with_user`](Self::with_user).
+    pub fn use_password(&self, password: impl Into<String>) {
+        if let Some(login) = self.login() {
+            login.use_password(password.into());
+        }
+    }
+
     /// The same client, which reads its certificates again from these files when a connection
     /// fails. So they can be renewed while it runs.
     #[must_use]
@@ -284,6 +292,12 @@ impl Client {
         self.inner
             .preferred
             .store(at % self.server_count(), Ordering::Relaxed);
+    }
+
+    /// Has the next call start at the server after this one.
+    pub(crate) fn pass_over(&self, at: usize) {
+        let next = (at + 1) % self.server_count();
+        self.inner.preferred.store(next, Ordering::Relaxed);
     }
 
     /// Positions wrap around the list.

@@ -9,7 +9,7 @@ use tonic::Status;
 
 pub(crate) struct Login {
     name: String,
-    password: String,
+    password: Mutex<String>,
     token: Mutex<Option<String>>,
 }
 
@@ -17,7 +17,7 @@ impl Login {
     pub(crate) fn new(name: String, password: String) -> Self {
         Self {
             name,
-            password,
+            password: Mutex::new(password),
             token: Mutex::new(None),
         }
     }
@@ -30,7 +30,11 @@ impl Login {
         }
         let request = AuthenticateRequest {
             name: self.name.clone(),
-            password: self.password.clone(),
+            password: self
+                .password
+                .lock()
+                .expect("nothing panics under it")
+                .clone(),
         };
         match AuthClient::new(channel).authenticate(request).await {
             Ok(answer) => {
@@ -41,6 +45,10 @@ impl Login {
             Err(status) if status.message().contains("authentication is not enabled") => Ok(None),
             Err(status) => Err(status),
         }
+    }
+
+    pub(crate) fn use_password(&self, password: String) {
+        *self.password.lock().expect("nothing panics under it") = password;
     }
 
     /// Discards the token.

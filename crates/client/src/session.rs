@@ -4,6 +4,7 @@ mod connect;
 mod driver;
 mod event;
 mod pace;
+mod predecessor;
 mod requests;
 mod shared;
 

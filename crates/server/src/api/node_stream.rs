@@ -635,9 +635,13 @@ impl<'a> NodeStream<'a> {
         }
         self.requests += 1;
         let closes = matches!(command, Command::CloseSession { .. });
-        let key = RequestKey::Session {
-            session: self.cursor.session(),
-            seq,
+        let key = match seq {
+            // The successor of a dead process does not know that one's counter.
+            u64::MAX if closes => RequestKey::Unkeyed,
+            seq => RequestKey::Session {
+                session: self.cursor.session(),
+                seq,
+            },
         };
         let request = self.api.proposal(
             self.caller.principal.clone(),
