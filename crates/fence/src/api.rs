@@ -9,9 +9,13 @@ pub(crate) type Opaque = *mut c_void;
 pub(crate) const OK: c_int = 0;
 pub(crate) const ERR: c_int = 1;
 
+const FLAG_SCRIPT: c_int = 1;
 const FLAG_TRANSACTION: c_int = 1 << 1;
 const FLAG_PRIMARY: c_int = 1 << 2;
+const FLAG_CLUSTER: c_int = 1 << 5;
+const FLAG_APPEND_ONLY: c_int = 1 << 6;
 const FLAG_LOADING: c_int = 1 << 13;
+const FLAG_LINKED: c_int = 1 << 17;
 const FILTER_NOT_SELF: c_int = 1;
 /// Without this, the server ignores `repl-diskless-load swapdb`.
 const OPTION_ASYNC_LOAD: c_int = 1 << 2;
@@ -28,10 +32,19 @@ pub(crate) struct Event {
 pub(crate) const CRON: Event = Event { id: 8, version: 1 };
 /// Before and after the event loop sleeps.
 pub(crate) const EVENT_LOOP: Event = Event { id: 15, version: 1 };
+/// The turn's writes go to the append-only file after this, and then its replies to the clients.
+pub(crate) const BEFORE_SLEEP: u64 = 0;
+/// When the server begins and ends to load a file, or a primary's data.
+pub(crate) const LOADING: Event = Event { id: 3, version: 1 };
+pub(crate) const LOADING_APPEND_ONLY: u64 = 1;
+pub(crate) const LOADING_ENDED: u64 = 3;
+/// When a child process starts or ends.
+pub(crate) const CHILD: Event = Event { id: 13, version: 1 };
 
 pub(crate) type OnCommand = extern "C" fn(Opaque, *const Opaque, c_int) -> c_int;
 pub(crate) type OnEvent = extern "C" fn(Opaque, Event, u64, Opaque);
 pub(crate) type OnFilter = extern "C" fn(Opaque);
+pub(crate) type OnInfo = extern "C" fn(Opaque, c_int);
 
 macro_rules! functions {
     ($($field:ident = $name:literal: $signature:ty;)*) => {
@@ -67,6 +80,15 @@ macro_rules! functions {
 
 functions! {
     set_attributes = c"RedisModule_SetModuleAttribs": unsafe extern "C" fn(Opaque, *const c_char, c_int, c_int);
+    is_name_taken = c"RedisModule_IsModuleNameBusy": unsafe extern "C" fn(*const c_char) -> c_int;
+    register_info = c"RedisModule_RegisterInfoFunc": unsafe extern "C" fn(Opaque, OnInfo) -> c_int;
+    add_section = c"RedisModule_InfoAddSection": unsafe extern "C" fn(Opaque, *const c_char) -> c_int;
+    add_field = c"RedisModule_InfoAddFieldCString": unsafe extern "C" fn(Opaque, *const c_char, *const c_char) -> c_int;
+    info = c"RedisModule_GetServerInfo": unsafe extern "C" fn(Opaque, *const c_char) -> Opaque;
+    info_field = c"RedisModule_ServerInfoGetFieldC": unsafe extern "C" fn(Opaque, *const c_char) -> *const c_char;
+    free_info = c"RedisModule_FreeServerInfo": unsafe extern "C" fn(Opaque, Opaque);
+    is_paused = c"RedisModule_AvoidReplicaTraffic": unsafe extern "C" fn() -> c_int;
+    replicate = c"RedisModule_Replicate": unsafe extern "C" fn(Opaque, *const c_char, *const c_char, ...) -> c_int;
     set_options = c"RedisModule_SetModuleOptions": unsafe extern "C" fn(Opaque, c_int);
     create_command = c"RedisModule_CreateCommand": unsafe extern "C" fn(Opaque, *const c_char, OnCommand, *const c_char, c_int, c_int, c_int) -> c_int;
     register_filter = c"RedisModule_RegisterCommandFilter": unsafe extern "C" fn(Opaque, OnFilter, c_int) -> Opaque;
@@ -100,37 +122,49 @@ unsafe impl Sync for Server {}
 pub(crate) struct Hooks {
     pub(crate) command: (&'static CStr, OnCommand),
     pub(crate) filter: OnFilter,
-    pub(crate) events: [(Event, OnEvent); 2],
+    pub(crate) info: OnInfo,
+    pub(crate) events: [(Event, OnEvent); 4],
 }
 
 impl Server {
-    /// Registers the module.
+    /// Names the module. `None` if the server is too old, or has the module already.
     ///
     /// # Safety
     /// `context` is the argument of `RedisModule_OnLoad`.
-    pub(crate) unsafe fn register(context: Opaque, name: &CStr, hooks: &Hooks) -> Option<Self> {
-        // SAFETY: the caller vouches for the context, and the server copies the strings.
+    pub(crate) unsafe fn attach(context: Opaque, name: &CStr) -> Option<Self> {
+        // SAFETY: the caller vouches for the context, and the server copies the name.
         unsafe {
             let functions = Functions::load(context)?;
+            if (functions.is_name_taken)(name.as_ptr()) != 0 {
+                return None;
+            }
             (functions.set_attributes)(context, name.as_ptr(), 1, 1);
             (functions.set_options)(context, OPTION_ASYNC_LOAD);
-            let ((command, on_command), flags) =
-                (hooks.command, c"admin fast allow-stale deny-script");
-            let subscribe = |&(event, hook)| (functions.subscribe)(context, event, hook) == OK;
-            let is_registered = hooks.events.iter().all(subscribe)
-                && (functions.create_command)(
-                    context,
-                    command.as_ptr(),
-                    on_command,
-                    flags.as_ptr(),
-                    0,
-                    0,
-                    0,
-                ) == OK
-                && !(functions.register_filter)(context, hooks.filter, FILTER_NOT_SELF).is_null();
             let context = (functions.detached_context)(context);
-            is_registered.then_some(Self { functions, context })
+            Some(Self { functions, context })
         }
+    }
+
+    /// Registers the hooks, unless their command's name is taken. The load must not fail after
+    /// this: Redis 7.0 would go on calling them in the unloaded library.
+    ///
+    /// # Safety
+    /// `context` is the argument of `RedisModule_OnLoad`.
+    pub(crate) unsafe fn register(&self, context: Opaque, hooks: &Hooks) -> bool {
+        let (api, (name, on_command)) = (&self.functions, hooks.command);
+        let flags = c"admin fast allow-stale deny-script".as_ptr();
+        // SAFETY: the caller vouches for the context, and the server copies the strings.
+        unsafe {
+            if (api.create_command)(context, name.as_ptr(), on_command, flags, 0, 0, 0) != OK {
+                return false;
+            }
+            for (event, hook) in hooks.events {
+                (api.subscribe)(context, event, hook);
+            }
+            (api.register_filter)(context, hooks.filter, FILTER_NOT_SELF);
+            (api.register_info)(context, hooks.info);
+        }
+        true
     }
 
     fn flags(&self) -> c_int {
@@ -145,6 +179,74 @@ impl Server {
     /// Whether an `EXEC` is running.
     pub(crate) fn is_in_transaction(&self) -> bool {
         self.flags() & FLAG_TRANSACTION != 0
+    }
+
+    pub(crate) fn is_in_script(&self) -> bool {
+        self.flags() & FLAG_SCRIPT != 0
+    }
+
+    pub(crate) fn is_in_cluster(&self) -> bool {
+        self.flags() & FLAG_CLUSTER != 0
+    }
+
+    /// Whether it gets a primary's writes.
+    pub(crate) fn is_linked(&self) -> bool {
+        self.flags() & FLAG_LINKED != 0
+    }
+
+    /// Whether it writes an append-only file.
+    pub(crate) fn appends(&self) -> bool {
+        self.flags() & (FLAG_APPEND_ONLY | FLAG_LOADING) == FLAG_APPEND_ONLY
+    }
+
+    /// Whether writes are paused. Adding to the append-only file would crash the server then.
+    pub(crate) fn is_paused(&self) -> bool {
+        // SAFETY: it takes no arguments.
+        unsafe { (self.functions.is_paused)() != 0 }
+    }
+
+    /// A setting. `None` if `CONFIG` is renamed.
+    pub(crate) fn setting(&self, name: &CStr) -> Option<String> {
+        String::from_utf8(self.call(&[c"CONFIG", c"GET", name])?).ok()
+    }
+
+    /// The replication id and offset.
+    pub(crate) fn replication(&self) -> Option<(String, u64)> {
+        let api = &self.functions;
+        // SAFETY: both take a null context. The fields are copied before their data is freed.
+        unsafe {
+            let info = (api.info)(null_mut(), c"replication".as_ptr());
+            let field = |name: &CStr| {
+                let text = (api.info_field)(info, name.as_ptr());
+                (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy().into_owned())
+            };
+            let (id, offset) = (field(c"master_replid"), field(c"master_repl_offset"));
+            (api.free_info)(null_mut(), info);
+            Some((id?, offset?.parse().ok()?))
+        }
+    }
+
+    /// Adds `PING text` to the append-only file, and not to the replication stream.
+    ///
+    /// # Safety
+    /// `context` is that of an event's hook. Freeing it passes the command on.
+    pub(crate) unsafe fn append_ping(&self, context: Opaque, text: &CStr) {
+        let (command, format) = (c"PING".as_ptr(), c"Rc".as_ptr());
+        // SAFETY: the format names one string, which the server copies.
+        unsafe { (self.functions.replicate)(context, command, format, text.as_ptr()) };
+    }
+
+    /// Adds the module's section to `INFO`, with one field.
+    ///
+    /// # Safety
+    /// `context` is the argument of the hook for `INFO`.
+    pub(crate) unsafe fn add_info(&self, context: Opaque, name: &CStr, value: &CStr) {
+        // SAFETY: the server copies the strings.
+        unsafe {
+            if (self.functions.add_section)(context, c"".as_ptr()) == OK {
+                (self.functions.add_field)(context, name.as_ptr(), value.as_ptr());
+            }
+        }
     }
 
     /// Runs a command of up to six words. `None` if it fails. Otherwise returns the second element
