@@ -233,6 +233,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The primary of {{ $labels.set }} reaches no Quorate server, and cannot be replaced."
+      - alert: QuorateDatabaseLoginFails
+        expr: quorate_database_login_fails == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A password of {{ $labels.set }} at {{ $labels.instance }} is refused; see `quorate redis status`."
       - alert: QuorateDatabaseUnfenced
         expr: quorate_database_up == 1 and quorate_database_fenced == 0
         for: 1h
