@@ -56,7 +56,9 @@ const TABLE: &[Row] = &[
     row("fence", &[]),
     row(
         "agent",
-        &["text", "times", "wire", "client", "failover", "lifeline"],
+        &[
+            "text", "times", "wire", "merge", "client", "failover", "lifeline",
+        ],
     ),
     row("store", &["client"]),
     row("kit", &[]),

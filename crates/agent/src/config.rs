@@ -26,6 +26,8 @@ const TIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 pub struct Config {
     /// The node that the steps are about, as it is called in `quorate node list`.
     pub node: String,
+    /// Its login at the servers, in place of that of the command line.
+    pub login: Option<ServerLogin>,
     /// Where the journal and the output of steps are kept.
     pub(crate) state_dir: Option<PathBuf>,
     pub(crate) health: Option<HealthCommand>,
@@ -41,6 +43,16 @@ pub struct Config {
     /// The database that this node stands for, in a file made by [`Self::for_database`].
     #[serde(skip)]
     pub(crate) database: Option<Handle>,
+}
+
+/// A user of Quorate's servers.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServerLogin {
+    /// Its name.
+    pub user: String,
+    /// A reload may change this.
+    pub password: String,
 }
 
 /// A command, each as separate words. The words of a step's order follow.
@@ -102,10 +114,12 @@ pub enum ConfigError {
     #[error("labels and names of commands have {0} bytes: at most {OFFER_BYTES_MAX} fit")]
     TooLarge(usize),
     /// A file that was read again names another node or directory.
-    #[error("`node` and `state_dir` change only when the agent restarts")]
+    #[error("`node` and `state_dir` change only when the agent restarts, and so does `login.user`")]
     NeedsRestart,
     /// A file that was read again has other databases.
-    #[error("`databases` and `sentinel` change only when the agent restarts")]
+    #[error(
+        "`databases` and `sentinel` change only when the agent restarts, except the login at Redis"
+    )]
     DatabasesNeedRestart,
     /// The named table has the described mistake.
     #[error("`{0}`: {1}")]
@@ -174,6 +188,7 @@ impl Config {
         labels.insert("service".into(), name.into());
         Self {
             node: crate::database::node_of(&self.node, name),
+            login: None,
             state_dir: self.state_dir.clone(),
             health: None,
             role: None,
@@ -190,12 +205,24 @@ impl Config {
     /// # Errors
     /// [`ConfigError::NeedsRestart`]: it cannot.
     pub fn check_reload(&self, next: &Self) -> Result<(), ConfigError> {
-        let is_same = (&self.node, &self.state_dir) == (&next.node, &next.state_dir);
+        let user = |config: &Self| config.login.as_ref().map(|login| login.user.clone());
+        let is_same =
+            (&self.node, &self.state_dir, user(self)) == (&next.node, &next.state_dir, user(next));
         is_same.then_some(()).ok_or(ConfigError::NeedsRestart)?;
-        let is_same = (&self.databases, &self.sentinel) == (&next.databases, &next.sentinel);
+        let databases = |config: &Self| -> Vec<_> {
+            let all = config.databases.iter();
+            all.map(|(name, database)| (name.clone(), database.without_login()))
+                .collect()
+        };
+        let is_same = (databases(self), &self.sentinel) == (databases(next), &next.sentinel);
         is_same
             .then_some(())
             .ok_or(ConfigError::DatabasesNeedRestart)
+    }
+
+    /// What is valid, but probably a mistake.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.databases.values().flat_map(DatabaseConfig::warnings)
     }
 
     /// The programs that the file runs.

@@ -3,6 +3,7 @@
 
 pub(crate) mod config;
 mod divergence;
+mod driver;
 mod exec;
 mod hosting;
 mod lag;
@@ -11,13 +12,14 @@ mod redis;
 mod runner;
 mod state_file;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use peers::{ask, open_port};
 use quorate_client::{GroupName, GroupSpec, NodeHealth, Time};
 use quorate_failover::{Question, Status, View};
 pub(crate) use runner::Runner;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot, watch};
 
 /// In a group's `prefer`, this label names the node whose data a new replica set begins with.
 pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
@@ -76,6 +78,8 @@ pub(crate) struct Handle {
     pub(crate) ttl: Duration,
     pub(crate) published: watch::Receiver<Published>,
     questions: mpsc::Sender<(Question, oneshot::Sender<Status>)>,
+    /// Each running command of a step has it for reading.
+    steps: Arc<RwLock<()>>,
 }
 
 impl Handle {
@@ -83,6 +87,15 @@ impl Handle {
         let (answer, answered) = oneshot::channel();
         self.questions.send((question, answer)).await.ok()?;
         answered.await.ok()
+    }
+
+    /// Keep the result while a step's command runs.
+    pub(crate) async fn begin_step(&self) -> OwnedRwLockReadGuard<()> {
+        Arc::clone(&self.steps).read_owned().await
+    }
+
+    fn has_running_step(&self) -> bool {
+        self.steps.try_write().is_err()
     }
 
     /// Waits for a new look at the database, which a step may just have restarted.

@@ -31,6 +31,6 @@ mod session;
 mod step;
 pub mod supervisor;
 
-pub use config::{Config, ConfigError};
+pub use config::{Config, ConfigError, ServerLogin};
 pub use log::log;
 pub use serve::{AgentError, serve};

@@ -3,6 +3,7 @@
 
 mod client;
 mod events;
+mod instances;
 mod metrics;
 mod queries;
 

@@ -51,13 +51,35 @@ pub async fn serve(
     stop: impl Future<Output = ()>,
 ) -> Result<(), AgentError> {
     let first = Arc::clone(&config.borrow());
-    let client = identity::recall(client, &first)?;
+    let mut client = identity::recall(client, &first)?;
+    if let Some(login) = &first.login {
+        client = client.with_user(&login.user, &login.password);
+    }
     tokio::select! {
         // First, so that the identity is stored before any work for that cluster.
         biased;
         never = identity::remember(&client, &first) => match never {},
+        never = reload_logins(&client, &first, config.clone()) => match never {},
         served = serve_all(&client, config, ttl, stop) => served,
     }
+}
+
+/// Passes the logins of each reload on to all that was started from `first`.
+async fn reload_logins(
+    client: &Client,
+    first: &Config,
+    mut config: watch::Receiver<Arc<Config>>,
+) -> std::convert::Infallible {
+    while config.changed().await.is_ok() {
+        let next = config.borrow_and_update();
+        if let Some(login) = &next.login {
+            client.use_password(&login.password);
+        }
+        for (database, next) in first.databases.values().zip(next.databases.values()) {
+            database.reload_login(next);
+        }
+    }
+    std::future::pending().await
 }
 
 async fn serve_all(

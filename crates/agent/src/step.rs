@@ -158,6 +158,10 @@ impl Step<'_> {
             ));
             // The time that `done` and `step_down` took does not count.
             self.timeout_at = boot_time() + recipe.timeout();
+            let _running = match self.agent.database() {
+                Some(database) => Some(database.begin_step().await),
+                None => None,
+            };
             let ended = self.run(words, true).await?;
             let why = describe(words, &ended);
             self.output = (ended.stdout, ended.stderr);

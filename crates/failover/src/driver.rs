@@ -105,7 +105,25 @@ pub enum Log {
         is_append_only: bool,
         /// A primary without a backlog saves no offset in its RDB files.
         has_backlog: bool,
+        /// What the append-only file had reached from which it has restarted.
+        #[serde(default)]
+        loaded: Option<Loaded>,
     },
+}
+
+/// The end of an append-only file, in the history in which it was written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loaded {
+    /// That history.
+    pub history: String,
+    /// The offset.
+    pub offset: u64,
+    /// Otherwise the file may have writes beyond the offset.
+    pub is_exact: bool,
+    /// Whether a primary wrote it, which sent no write anywhere before that was in the file.
+    pub is_synced: bool,
+    /// What the data had reached in the history before.
+    pub before: Option<(String, u64)>,
 }
 
 /// A database after an order.
@@ -127,6 +145,10 @@ pub struct Observation {
     pub is_hidden: bool,
     /// Whether it keeps a fence's deadline without its agent.
     pub has_fence: bool,
+    /// Whether it would restart from a file.
+    pub has_files: bool,
+    /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.
+    pub refusal: Option<String>,
     /// The first two logical databases that have keys.
     pub databases: Vec<u32>,
     /// After [`Order::Save`]: whether the tail is on disk, or was given up.
@@ -140,12 +162,4 @@ pub enum Outage {
     Stopped(String),
     /// It may take writes.
     Unknown(String),
-    /// It rejects commands, for example with a full disk, but its state can still be read. As with
-    /// `Unknown`, assume that it may take writes.
-    Refusing {
-        /// Its error.
-        why: String,
-        /// Its state before the order.
-        seen: Box<Observation>,
-    },
 }

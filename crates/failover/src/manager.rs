@@ -10,6 +10,7 @@ mod handover;
 mod lead;
 mod member_change;
 mod peers;
+mod predecessor;
 mod session;
 mod sync;
 mod tenure;
@@ -24,7 +25,7 @@ use quorate_types::{
 
 use crate::driver::{Log, Observation, Order, Outage, Role};
 use crate::status::{Question, Serving};
-use crate::stored::Stored;
+use crate::stored::{LastSession, Stored};
 use database::Database;
 use follow::REJOIN_TIMEOUT;
 use peers::{Answer, News, Peers};
@@ -46,6 +47,10 @@ pub struct Settings {
     pub port: String,
     /// The length of sessions and promises, and how long a database may be silent.
     pub ttl: Duration,
+    /// How much longer a primary may be silent while its process works.
+    pub busy_timeout: Duration,
+    /// Changes when the host restarts. `None` if that is not known.
+    pub boot_id: Option<String>,
     /// The pause between two orders to the driver.
     pub interval: Duration,
     /// A random number, for the ids of copies.
@@ -111,6 +116,10 @@ pub struct Manager {
     promised_until: Time,
     /// Until when replicas with less data are to wait for this former primary's answer.
     rejoins_until: Time,
+    /// The session that the last agent may have left behind, until this one has its own.
+    predecessor: Option<LastSession>,
+    /// How many members must answer a poll. It outlasts the session.
+    answers_needed: Option<usize>,
     /// When the agent was told to stop, or its tenure last began or ended after that.
     leaving_since: Option<Time>,
     outputs: Vec<Output>,
@@ -138,6 +147,9 @@ impl Manager {
             leader_seen: FencingToken::ZERO,
             promised_until: promised.map_or(Time::ZERO, |duration| now + duration),
             rejoins_until: Time::ZERO,
+            predecessor: (stored.session.clone())
+                .filter(|last| Some(&last.boot_id) == settings.boot_id.as_ref()),
+            answers_needed: None,
             leaving_since: None,
             outputs: Vec::new(),
             settings,
@@ -162,6 +174,7 @@ impl Manager {
                 self.rejoins_until = Time::ZERO;
             }
         }
+        self.answers_needed = Some(assignment.set.answers_needed());
         self.session.assign(now, assignment);
     }
 
@@ -230,12 +243,18 @@ impl Manager {
         self.database.end_order(now, result, &mut self.stored);
     }
 
+    /// The database's process uses a processor. Call it several times in a TTL while it is silent.
+    pub fn on_work(&mut self, now: Time) {
+        self.database.note_work(now);
+    }
+
     /// Decides what to do.
     pub fn step(&mut self, now: Time) -> Vec<Output> {
         self.note_observation(now);
         if let Some((_, serving)) = self.leader(now) {
             self.leader_seen = serving.token;
         }
+        self.expect_rejoin(now);
         self.step_tenure(now);
         if self.session.is_lost() && self.tenure.lead().is_none() {
             if self.tenure.is_stopping() && self.polled(now) > FencingToken::ZERO {
@@ -278,7 +297,10 @@ impl Manager {
     #[must_use]
     pub fn wants_session(&self, now: Time) -> bool {
         let can_stand = |seen: &Observation| {
-            !self.database.is_down(now) && self.session.accepts_priority(seen.priority)
+            !self.database.is_down(now)
+                && !self.makes_way(now)
+                && !self.parks_for_predecessor()
+                && self.session.accepts_priority(seen.priority)
         };
         !self.session.is_lost()
             && (self.has_tenure() || self.database.last().is_some_and(can_stand))
@@ -343,8 +365,12 @@ impl Manager {
 
     fn note_observation(&mut self, now: Time) {
         let (before, id) = (self.stored.data(), self.new_data_id(now));
-        self.database.record_in(&mut self.stored, id);
-        if self.stored.data() != before {
+        let has_restarted = self.database.record_in(&mut self.stored, id);
+        if has_restarted && self.stored.data() == before {
+            // Its offsets begin anew, so it leads on only under a new token.
+            self.stop_leading(now, None);
+        }
+        if has_restarted {
             self.sync = SyncState::default();
             self.session.report_soon(now);
         }

@@ -93,6 +93,9 @@ pub struct Status {
     pub has_fence: bool,
     /// Why it cannot stand in for another node.
     pub problem: Option<String>,
+    /// What will cause an outage later, such as a password that no longer works.
+    #[serde(default)]
+    pub warning: Option<String>,
 }
 
 /// The replica set as one agent sees it.

@@ -1,10 +1,13 @@
 //! What an agent keeps on disk, and how it turns a database's history into a position.
 
+mod restart;
 mod tail;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::{DataId, DataPosition, FencingToken, NodeName, Revision, ShardId, TailRange};
+use quorate_types::{
+    DataId, DataPosition, FencingToken, NodeName, Revision, SessionKey, ShardId, TailRange,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::driver::{Log, Observation, Role};
@@ -32,9 +35,9 @@ struct Fork {
     /// The position of the data that it began with, if that is known.
     #[serde(default)]
     base: Option<DataPosition>,
-    /// Without a base: the tenure whose primary has restarted from its append-only file.
+    /// Without a base: what the append-only file had reached that it began with.
     #[serde(default)]
-    restart_of: Option<FencingToken>,
+    loaded: Option<DataPosition>,
 }
 
 /// One copy of the data. Its vote ends with it.
@@ -60,6 +63,21 @@ struct Identity {
     /// The logical databases seen with keys. Tracking stops once there are two.
     #[serde(default)]
     databases: BTreeSet<u32>,
+    /// Whether it has restarted, and has provably lost nothing.
+    #[serde(default)]
+    is_complete: bool,
+    /// Whether it has restarted empty although it had files, as on a volume that is not mounted.
+    #[serde(default)]
+    lacks_files: bool,
+}
+
+/// An agent's session, and where that ran.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastSession {
+    pub(crate) key: SessionKey,
+    pub(crate) boot_id: String,
+    /// The database's process.
+    pub(crate) run: String,
 }
 
 /// An agent's memory of one database. Losing it costs the copy's vote, but no safety.
@@ -84,6 +102,11 @@ pub struct Stored {
     /// offset.
     #[serde(default)]
     alone: Option<DataPosition>,
+    /// Whether the database had keys, and files to restart from.
+    #[serde(default)]
+    had_files: bool,
+    #[serde(default)]
+    pub(crate) session: Option<LastSession>,
     /// The URLs of the peers' ports, for a start without the servers.
     #[serde(default)]
     pub ports: BTreeMap<NodeName, String>,
@@ -99,6 +122,7 @@ impl Stored {
         *self = Self {
             shard: Some(shard),
             promise: self.promise,
+            session: self.session.take(),
             ..Self::default()
         };
     }
@@ -115,12 +139,19 @@ impl Stored {
         }
     }
 
+    pub(crate) fn is_new_run(&self, seen: &Observation) -> bool {
+        self.copy.as_ref().is_none_or(|it| it.run != seen.run)
+    }
+
     /// Takes note of an observation. `new_id` is used if it shows another copy.
     pub(crate) fn observe(&mut self, seen: &Observation, new_id: impl FnOnce() -> DataId) {
-        if self.copy.as_ref().is_none_or(|it| it.run != seen.run) {
+        let is_new = self.is_new_run(seen);
+        if is_new {
             self.replace_copy(seen, new_id());
         }
+        let is_empty = matches!(seen.log, Log::History { is_empty: true, .. });
         let copy = self.copy.as_mut().expect("it was made above");
+        copy.lacks_files |= is_new && is_empty && self.had_files;
         if copy.databases.len() < 2 {
             copy.databases.extend(&seen.databases);
         }
@@ -150,7 +181,9 @@ impl Stored {
         (self.alone).take_if(|it| seen.attached > 0 && (Some(it.token), it.offset) == (first, 1));
         if let Some(position) = self.exact_position(&seen.log) {
             self.joined = position.token;
-            self.copy.as_mut().expect("it was made above").origin = None;
+            self.had_files = seen.has_files && (self.had_files || !is_empty);
+            let copy = self.copy.as_mut().expect("it was made above");
+            (copy.origin, copy.lacks_files) = (None, false);
         }
     }
 
@@ -174,16 +207,14 @@ impl Stored {
     /// Call it before the database is promoted, with its parked log.
     pub(crate) fn begin_tenure(&mut self, token: FencingToken, log: &Log) {
         let base = self.exact_position(log);
-        let has_aof = matches!(log, Log::History { is_append_only, .. } if *is_append_only);
-        let restart_of =
-            Some(self.led).filter(|it| base.is_none() && has_aof && *it == self.joined);
+        let loaded = self.loaded_rank(log).filter(|_| base.is_none());
         self.led = token;
         let mut fork = Fork {
             token,
             start: 0,
             parent: None,
             base,
-            restart_of,
+            loaded,
         };
         self.end_fork();
         let Log::History { id, offset, .. } = log else {
@@ -227,7 +258,8 @@ impl Stored {
 
     /// The position with which this copy may vote.
     pub(crate) fn position(&self, log: &Log) -> Option<DataPosition> {
-        self.exact_position(log).or_else(|| {
+        let known = self.exact_position(log).or_else(|| self.loaded_rank(log));
+        known.or_else(|| {
             let Log::History {
                 id,
                 offset,
@@ -238,8 +270,8 @@ impl Stored {
             else {
                 return None;
             };
-            // Such a copy has confirmed nothing, so this only ranks the survivors of a cold start:
-            // the last primary first, then its followers.
+            // Such a copy has no vote, so this only ranks the survivors of a cold start. Of
+            // append-only files without a marker, the last primary's comes first.
             let at = |token, offset| DataPosition { token, offset };
             let rank = match *offset {
                 _ if *is_empty => DataPosition::default(),
@@ -259,12 +291,15 @@ impl Stored {
 
     /// The position of a log whose history is this replica set's.
     pub(crate) fn exact_position(&self, log: &Log) -> Option<DataPosition> {
-        let (mut history, offset) = match log {
-            Log::Position(position) => return Some(*position),
-            Log::History { id, offset, .. } => (id, (*offset)?),
-        };
+        match log {
+            Log::Position(position) => Some(*position),
+            Log::History { id, offset, .. } => self.position_in(id, (*offset)?),
+        }
+    }
+
+    fn position_in<'a>(&'a self, mut history: &'a str, offset: u64) -> Option<DataPosition> {
         for _ in 0..LINEAGES_MAX {
-            let fork = &self.lineages.iter().find(|it| it.history == *history)?.fork;
+            let fork = &self.lineages.iter().find(|it| it.history == history)?.fork;
             let token = fork.token;
             match &fork.parent {
                 _ if offset >= fork.start => return Some(DataPosition { token, offset }),
@@ -280,7 +315,7 @@ impl Stored {
 mod tests {
     use super::*;
 
-    fn seen(run: &str, role: Role, history: &str, offset: u64) -> Observation {
+    pub(super) fn seen(run: &str, role: Role, history: &str, offset: u64) -> Observation {
         Observation {
             run: run.into(),
             address: String::new(),
@@ -291,11 +326,14 @@ mod tests {
                 is_empty: false,
                 is_append_only: false,
                 has_backlog: history != "alone",
+                loaded: None,
             },
             attached: u32::from(history == "b"),
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            has_files: true,
+            refusal: None,
             databases: Vec::new(),
             is_tail_saved: false,
         }
@@ -310,7 +348,7 @@ mod tests {
                 start: 10 * token,
                 parent: None,
                 base: None,
-                restart_of: None,
+                loaded: None,
             },
             serial: 0,
         };
@@ -412,7 +450,7 @@ mod tests {
                 start: 10,
                 parent: None,
                 base: Some(base),
-                restart_of: None,
+                loaded: None,
             },
             serial: 0,
         }));
@@ -424,49 +462,6 @@ mod tests {
                 .unsaved_tail(&restarted.log, FencingToken(3))
                 .is_some()
         );
-    }
-
-    #[test]
-    fn a_restarted_replica_saves_its_copy_unless_its_own_primary_leads_again() {
-        let first = FencingToken(7);
-        let joined = |is_primary| {
-            let (mut primary, mut replica) = (Stored::default(), Stored::default());
-            let empty = seen("1", Role::Parked, "a", 0);
-            primary.join_shard(ShardId(1));
-            primary.observe(&empty, || DataId(1));
-            primary.begin_tenure(first, &empty.log);
-            primary.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
-            replica.join_shard(ShardId(1));
-            replica.learn(&primary.lineages);
-            replica.observe(&seen("1", Role::Parked, "b", 50), || DataId(2));
-            if is_primary { primary } else { replica }
-        };
-        for (was_primary, file, is_saved) in [
-            (true, "aof", false),
-            (true, "rdb", true),
-            (true, "empty aof", true),
-            (false, "aof", true),
-        ] {
-            let (mut leader, mut replica) = (joined(was_primary), joined(false));
-            let mut restarted = seen("2", Role::Parked, "c", 0);
-            if let Log::History {
-                is_empty,
-                is_append_only,
-                ..
-            } = &mut restarted.log
-            {
-                (*is_empty, *is_append_only) = (file == "empty aof", file != "rdb");
-            }
-            leader.observe(&restarted, || DataId(3));
-            leader.begin_tenure(FencingToken(8), &restarted.log);
-            leader.observe(&seen("2", Role::Primary, "d", 0), || DataId(3));
-
-            let own = seen("2", Role::Parked, "e", 0);
-            replica.observe(&own, || DataId(4));
-            replica.learn(&leader.lineages);
-            let tail = replica.unsaved_tail(&own.log, FencingToken(8));
-            assert_eq!(tail.is_some(), is_saved, "{was_primary} {file}");
-        }
     }
 
     #[test]

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_failover::{
-    Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role, Serving, Settings,
-    Status, Stored,
+    Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role, Serving,
+    Settings, Status, Stored,
 };
 use quorate_types::{
     Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaReport,
-    ReplicaRole, ReplicaSet, Revision, SetChange, ShardId, ShardKey, ShardLeader, Slots, TenureId,
-    TenureNumber, Time,
+    ReplicaRole, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId, ShardKey,
+    ShardLeader, Slots, TenureId, TenureNumber, Time,
 };
 
 const SEEDS: u64 = 300;
@@ -128,6 +128,13 @@ impl World {
                 is_empty: self.rarely(),
                 is_append_only: self.rarely(),
                 has_backlog: !self.rarely(),
+                loaded: self.rng.bool().then(|| Loaded {
+                    history: self.token().to_string(),
+                    offset: self.rng.u64(..4),
+                    is_exact: self.rng.bool(),
+                    is_synced: self.rng.bool(),
+                    before: None,
+                }),
             }
         } else {
             Log::Position(self.position())
@@ -141,6 +148,8 @@ impl World {
             priority: self.rarely().into(),
             is_hidden: false,
             has_fence: self.has_fence != self.rarely(),
+            has_files: self.rng.bool(),
+            refusal: self.rarely().then(|| "why".into()),
             databases: Vec::new(),
             is_tail_saved: self.rng.bool(),
         };
@@ -148,10 +157,6 @@ impl World {
         match self.rng.u32(..3 * self.rarity) {
             0 => Err(Outage::Stopped(why)),
             1 => Err(Outage::Unknown(why)),
-            2 => Err(Outage::Refusing {
-                why,
-                seen: Box::new(seen),
-            }),
             _ => Ok(seen),
         }
     }
@@ -193,6 +198,8 @@ impl World {
             node: node(0),
             port: "0".into(),
             ttl: TTL,
+            busy_timeout: 3 * TTL,
+            boot_id: Some(self.rarely().to_string()),
             interval: TTL / 20,
             seed: self.rng.u64(..),
         };
@@ -243,7 +250,7 @@ impl World {
 
     fn disturb(&mut self, manager: &mut Manager, token: FencingToken) {
         let now = self.now;
-        match self.rng.u8(..13) {
+        match self.rng.u8(..15) {
             0 => manager.on_session_lost(now),
             1 => manager.on_unassigned(now),
             2 => manager.on_deleted(now, ShardId(self.near(self.shard))),
@@ -256,6 +263,11 @@ impl World {
             9 => manager.on_leave(now),
             10 => self.shard += 1,
             11 => self.now = now + TTL * self.rng.u32(1..12),
+            12 => manager.on_work(now),
+            13 => manager.on_opened(SessionKey {
+                id: SessionId(1),
+                created: Revision(1),
+            }),
             _ => *manager = self.start(),
         }
     }

@@ -8,6 +8,7 @@ mod agent;
 mod faults;
 mod merges;
 mod redis;
+mod restarts;
 mod servers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 16] = [
+pub const EXPECTED: [&str; 21] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -50,6 +51,11 @@ pub const EXPECTED: [&str; 16] = [
     "switches ordered",
     "primaries lost during a switch",
     "sets resized",
+    "power cuts",
+    "recoveries",
+    "synced primaries that crash",
+    "synced primaries that lead again",
+    "sessions closed by a restarted agent",
 ];
 
 /// Which faults a world has, and so what it must keep.
@@ -63,6 +69,9 @@ enum Weather {
     Rough,
     /// Any number of losses. The set may stay without a primary.
     Ruinous,
+    /// Any number of losses and power cuts, in a set that recovers by itself. It loses only writes
+    /// that no copy has any more.
+    Recovering,
 }
 
 /// A caller of the servers.
@@ -76,6 +85,7 @@ struct Host {
     name: NodeName,
     /// Its clock's rate, in thousandths.
     rate: u64,
+    boot: u64,
     redis: Redis,
     agent: Option<Agent>,
     /// The agent's disk.
@@ -137,6 +147,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
     let host = |at: usize| Host {
         name: NodeName::new(&format!("n{at}")).expect("a valid name"),
         rate: random.u64(996..=1_004),
+        boot: 0,
         redis: Redis::default(),
         agent: None,
         stored: Stored::default(),
@@ -146,7 +157,8 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         weather: match seed % 10 {
             0 => Weather::ServersAway,
             1 => Weather::Switches,
-            2..5 => Weather::Ruinous,
+            2 | 3 => Weather::Ruinous,
+            4 | 5 => Weather::Recovering,
             _ => Weather::Rough,
         },
         replication_ticks: [4, 4, 24][random.usize(..3)],
@@ -204,7 +216,8 @@ impl World {
         // A second copy can lose its vote while the first is being repaired:
         // docs/internals/failover.md.
         let has_lost = self.counts.contains_key("databases that lose data");
-        if has_lost && self.intact_primary.is_none() && self.is_blocked() {
+        let may_wait = has_lost && self.weather != Weather::Recovering;
+        if may_wait && self.intact_primary.is_none() && self.is_blocked() {
             self.count(if self.weather == Weather::Ruinous {
                 "sets that wait for an operator"
             } else {
@@ -286,7 +299,7 @@ impl World {
 
     /// When something that is sent now arrives. Some things take longer than a lease.
     fn arrival_ms(&mut self) -> u64 {
-        let is_rough = matches!(self.weather, Weather::Rough | Weather::Ruinous)
+        let is_rough = !matches!(self.weather, Weather::ServersAway | Weather::Switches)
             && FAULTY_MS.contains(&self.now_ms);
         self.now_ms
             + match self.random.u16(..1_000) {

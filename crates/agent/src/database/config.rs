@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_client::GroupName;
@@ -14,6 +15,7 @@ use crate::config::{Config, ConfigError, Recipe};
 use crate::resp::{Login, TlsFiles, split_address};
 
 const DEFAULT_TTL: Duration = Duration::from_secs(2);
+const DEFAULT_BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 const DEFAULT_TAIL_LIMIT_MIB: u32 = 4_096;
 const TIME_MIN: Duration = Duration::from_millis(500);
@@ -23,6 +25,7 @@ const TIME_MAX: Duration = Duration::from_secs(600);
 #[serde(deny_unknown_fields)]
 pub(crate) struct DatabaseConfig {
     ttl: Option<String>,
+    busy_timeout: Option<String>,
     pub(crate) redis: Option<RedisConfig>,
     pub(crate) exec: Option<ExecConfig>,
     pub(crate) merge_rules: Option<PathBuf>,
@@ -40,6 +43,20 @@ pub(crate) struct RedisConfig {
     password: Option<String>,
     tls: Option<TlsFiles>,
     pub(crate) merge_check: Option<PathBuf>,
+    /// The name that `CONFIG` has there. Empty if it has none.
+    config_command: Option<String>,
+    #[serde(skip)]
+    reloaded: Reloaded,
+}
+
+/// The login of the last reload, which all clones share.
+#[derive(Clone, Debug, Default)]
+struct Reloaded(Arc<Mutex<Option<Login>>>);
+
+impl PartialEq for Reloaded {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -70,6 +87,9 @@ pub(crate) struct SentinelConfig {
     #[serde(default)]
     pub(crate) require_client_cert: bool,
     pub(crate) metrics_listen: Option<SocketAddr>,
+    /// The other agents' ports, for clients that ask before the servers have named any.
+    #[serde(default)]
+    pub(crate) others: Vec<String>,
 }
 
 fn time_or(text: Option<&String>, default: Duration) -> Result<Duration, String> {
@@ -107,6 +127,38 @@ impl DatabaseConfig {
         time_or(self.ttl.as_ref(), DEFAULT_TTL).expect("`check` has checked it")
     }
 
+    pub(crate) fn busy_timeout(&self) -> Duration {
+        time_or(self.busy_timeout.as_ref(), DEFAULT_BUSY_TIMEOUT).expect("`check` has checked it")
+    }
+
+    /// All that changes only when the agent restarts.
+    pub(crate) fn without_login(&self) -> Self {
+        let mut fixed = self.clone();
+        if let Some(redis) = &mut fixed.redis {
+            (redis.user, redis.password, redis.tls) = (None, None, None);
+        }
+        fixed
+    }
+
+    /// Uses the login of a file that was read again, for all later connections.
+    pub(crate) fn reload_login(&self, next: &Self) {
+        if let Some((own, next)) = self.redis.as_ref().zip(next.redis.as_ref()) {
+            let login = next.login();
+            *own.reloaded.0.lock().expect("no holder panics") = Some(login);
+        }
+    }
+
+    /// What is valid, but probably a mistake.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let Some(path) = &self.merge_rules else {
+            return Vec::new();
+        };
+        let rules = quorate_client::divergence::read_rules(path);
+        let warnings = rules.iter().flat_map(|rules| rules.warnings());
+        let shown = warnings.map(|warning| format!("`{}`: {warning}", path.display()));
+        shown.collect()
+    }
+
     pub(crate) fn tail_limit_bytes(&self) -> u64 {
         u64::from(self.tail_limit_mib.unwrap_or(DEFAULT_TAIL_LIMIT_MIB)) << 20
     }
@@ -122,6 +174,7 @@ impl DatabaseConfig {
             return Err("the name has a space, or is too long".into());
         }
         time_or(self.ttl.as_ref(), DEFAULT_TTL)?;
+        time_or(self.busy_timeout.as_ref(), DEFAULT_BUSY_TIMEOUT)?;
         let rules = self
             .merge_rules
             .as_deref()
@@ -157,11 +210,17 @@ impl RedisConfig {
     }
 
     pub(crate) fn login(&self) -> Login {
-        Login {
+        let reloaded = self.reloaded.0.lock().expect("no holder panics").clone();
+        reloaded.unwrap_or_else(|| Login {
             user: self.user.clone(),
             password: self.password.clone(),
             tls: self.tls.clone(),
-        }
+        })
+    }
+
+    /// `None` if the server has no such command.
+    pub(crate) fn config_command(&self) -> Option<&str> {
+        Some(self.config_command.as_deref().unwrap_or("CONFIG")).filter(|name| !name.is_empty())
     }
 }
 
@@ -197,7 +256,7 @@ impl SentinelConfig {
         }
     }
 
-    fn address(&self) -> String {
+    pub(crate) fn address(&self) -> String {
         self.announce
             .clone()
             .unwrap_or_else(|| self.listen.to_string())
@@ -215,6 +274,7 @@ impl SentinelConfig {
     fn check(&self) -> Result<(), String> {
         check_address(&self.address())
             .map_err(|why| format!("{why}; set `announce` to an address that others reach"))?;
+        (self.others.iter().map(String::as_str)).try_for_each(check_address)?;
         check_login(&self.login())?;
         match &self.tls {
             Some(tls) => tls

@@ -8,13 +8,19 @@ use std::time::Duration;
 use quorate_client::{DataPosition, FencingToken, NodeName, Time, boot_time};
 use quorate_failover::{Log, Observation, Order, Outage, Role};
 
+use super::Handle;
 use super::config::ExecConfig;
 use crate::health::run_command;
+
+/// A replica that lags is told to follow again if it has not moved for so many TTLs.
+const STUCK_TTLS: u32 = 3;
 
 pub(super) struct Exec {
     config: ExecConfig,
     node: NodeName,
-    ttl: Duration,
+    handle: Handle,
+    /// Its last position, and since when that has neither moved nor been repaired.
+    progress: (DataPosition, Time),
     /// What the last commands have made of the database, unless any has failed since.
     role: Role,
     /// The tenure that it leads or follows.
@@ -34,11 +40,12 @@ fn parse_position(text: &str) -> Option<(String, DataPosition)> {
 }
 
 impl Exec {
-    pub(super) fn new(config: ExecConfig, node: NodeName, ttl: Duration) -> Self {
+    pub(super) fn new(config: ExecConfig, node: NodeName, handle: Handle) -> Self {
         Self {
             config,
             node,
-            ttl,
+            handle,
+            progress: Default::default(),
             role: Role::Unknown,
             token: FencingToken::ZERO,
             copy: None,
@@ -88,6 +95,19 @@ impl Exec {
         Ok(())
     }
 
+    /// A step may have stopped the database to work on its files. `follow` would start it.
+    async fn check_not_stopped_by_step(&self) -> Result<(), String> {
+        match self.handle.has_running_step() {
+            true => self.run("health", &self.config.health, &[]).await.map(drop),
+            false => Ok(()),
+        }
+    }
+
+    fn is_stuck(&self) -> bool {
+        let is_behind = self.handle.published.borrow().view.own.is_behind();
+        is_behind && boot_time() >= self.progress.1 + STUCK_TTLS * self.handle.ttl
+    }
+
     async fn change_role(&mut self, order: &Order) -> Result<(), String> {
         match order {
             Order::Park if self.role != Role::Parked => {
@@ -96,7 +116,10 @@ impl Exec {
                     .await?;
                 self.role = Role::Parked;
             }
-            Order::Follow { token, address } if !self.role.is_linked() || self.token != *token => {
+            Order::Follow { token, address }
+                if !self.role.is_linked() || self.token != *token || self.is_stuck() =>
+            {
+                self.check_not_stopped_by_step().await?;
                 self.demote().await?;
                 self.token = *token;
                 self.run(
@@ -105,10 +128,12 @@ impl Exec {
                     &[("QUORATE_PRIMARY", address.clone())],
                 )
                 .await?;
+                self.progress.1 = boot_time();
                 let (address, is_linked) = (address.clone(), true);
                 self.role = Role::Following { address, is_linked };
             }
             Order::Lead { token, until } if self.role != Role::Primary => {
+                self.check_not_stopped_by_step().await?;
                 self.token = *token;
                 self.fence(*until).await?;
                 // A restart may have brought another copy since the election.
@@ -136,6 +161,9 @@ impl Exec {
         if self.copy.replace(run.clone()).is_some_and(|it| it != run) {
             self.role = Role::Unknown;
         }
+        if position != self.progress.0 {
+            self.progress = (position, boot_time());
+        }
         Ok(Observation {
             run,
             address: self.config.address.clone(),
@@ -145,6 +173,8 @@ impl Exec {
             priority: 0,
             is_hidden: false,
             has_fence: self.config.fence.is_some(),
+            has_files: true,
+            refusal: None,
             databases: Vec::new(),
             is_tail_saved: false,
         })
@@ -155,9 +185,11 @@ impl Exec {
         let changed = self.change_role(order).await;
         let limit = match order {
             // A slow promotion outlasts its order's deadline, which has been extended since.
-            Order::Lead { until, .. } if !was_primary => until.since(boot_time()).max(self.ttl / 4),
+            Order::Lead { until, .. } if !was_primary => {
+                until.since(boot_time()).max(self.handle.ttl / 4)
+            }
             Order::Lead { until, .. } | Order::Quiesce { until } => until.since(boot_time()),
-            _ => self.ttl,
+            _ => self.handle.ttl,
         };
         let result = match changed {
             Err(why) => Err(Outage::Unknown(why)),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_client::api::GroupDetail;
 use quorate_client::{
     ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
-    SessionOptions, boot_time,
+    SessionKey, SessionOptions, boot_time,
 };
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -36,14 +36,26 @@ pub(super) struct Hosting {
 }
 
 impl Hosting {
-    pub(super) fn start(client: Client, options: SessionOptions, set: GroupName) -> Self {
+    /// Closes the `abandoned` session first.
+    pub(super) fn start(
+        client: Client,
+        options: SessionOptions,
+        set: GroupName,
+        abandoned: Option<SessionKey>,
+    ) -> Self {
         let (to_runner, inputs) = mpsc::unbounded_channel();
         let (reports, to_send) = mpsc::unbounded_channel();
         let (close, closed) = oneshot::channel();
         let task = tokio::spawn(async move {
             let mut opened = None;
+            let hosted = async {
+                if let Some(session) = abandoned {
+                    close_abandoned(&client, session).await;
+                }
+                host(&client, &options, &set, &mut opened, to_send, to_runner).await;
+            };
             tokio::select! {
-                () = host(&client, &options, &set, &mut opened, to_send, to_runner) => {}
+                () = hosted => {}
                 Ok(()) = closed => {}
             }
             if let Some(session) = opened {
@@ -66,10 +78,20 @@ impl Hosting {
     }
 }
 
+/// If the servers refuse, the session expires.
+async fn close_abandoned(client: &Client, session: SessionKey) {
+    let is_undecided = |error: Error| matches!(error.kind(), ErrorKind::Retry | ErrorKind::Unknown);
+    while (client.close_abandoned_session(session).await).is_err_and(is_undecided) {
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
 /// Logs each new reason once.
 fn warn(set: &GroupName, error: &Error, last: &mut Option<ErrorKind>) {
     if last.replace(error.kind().clone()).as_ref() != Some(error.kind()) {
-        log(&format!("{set}: warning: {error}; trying again"));
+        let cause = std::error::Error::source(error).map(|cause| format!(": {cause}"));
+        let cause = cause.unwrap_or_default();
+        log(&format!("{set}: warning: {error}{cause}; trying again"));
     }
 }
 

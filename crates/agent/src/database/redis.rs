@@ -1,8 +1,10 @@
 //! The driver for Redis 7 and later, and Valkey.
 
 mod commands;
+pub(super) mod logins;
 mod look_back;
 pub(super) mod merge;
+pub(super) mod process;
 mod stream;
 pub(super) mod tail;
 
@@ -11,8 +13,9 @@ use std::io;
 use std::time::Duration;
 
 use quorate_client::{NodeHealth, Time, boot_time};
-use quorate_failover::{Log, Observation, Order, Outage, Role};
+use quorate_failover::{Loaded, Log, Observation, Order, Outage, Role};
 
+use self::process::{exited, is_running};
 use super::config::RedisConfig;
 use crate::resp::{Cause, Connection, Frame, info_field, join_address, split_address, text_of};
 
@@ -21,11 +24,9 @@ use crate::resp::{Cause, Connection, Frame, info_field, join_address, split_addr
 const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a handover. It ends by itself if the agent dies.
 const PAUSE: Duration = Duration::from_secs(4);
-const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
-const SETTINGS: [&str; 7] = [
-    "CONFIG",
-    "GET",
+const SETTINGS: [&str; 6] = [
+    "save",
     "replica-announce-ip",
     "replica-announce-port",
     "replica-announced",
@@ -42,33 +43,11 @@ pub(super) struct Redis {
     pid: Option<u32>,
     /// The `run_id` of the last observation. Orders are not applied to a restarted server.
     run: String,
-    /// The server's state, if it answered the current order with an error such as `MISCONF`.
-    refusing: Option<Box<Observation>>,
 }
 
 async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let tried = tokio::time::timeout(ORDER_TIMEOUT, work).await;
     tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-}
-
-/// Whether a Redis or Valkey process with this id runs here. `None` if `/proc` is unreadable.
-fn is_running(pid: u32) -> Option<bool> {
-    match std::fs::read_to_string(format!("/proc/{pid}/stat")) {
-        Ok(stat) => stat.rsplit_once(") ").map(|(name, rest)| {
-            (name.contains("redis") || name.contains("valkey")) && !rest.starts_with(['Z', 'X'])
-        }),
-        Err(error) => (error.kind() == io::ErrorKind::NotFound).then_some(false),
-    }
-}
-
-/// Waits for a server's death. A child that saves its data keeps its connections open.
-async fn exited(pid: Option<u32>) {
-    loop {
-        tokio::time::sleep(EXIT_CHECK_INTERVAL).await;
-        if pid.and_then(is_running) == Some(false) {
-            return;
-        }
-    }
 }
 
 /// What was done to the server's clients.
@@ -88,6 +67,7 @@ struct Server {
     clocks: Option<(i64, Time)>,
     /// Why it refuses writes, as it does when it cannot save.
     refusal: Option<io::Error>,
+    config_command: Option<String>,
     settings: BTreeMap<String, String>,
     settings_at: Time,
     vouched: Option<[String; 2]>,
@@ -150,7 +130,36 @@ impl Info {
             is_empty,
             is_append_only: self.text("aof_enabled") == "1",
             has_backlog: self.text("repl_backlog_active") == "1",
+            loaded: self.loaded(),
         })
+    }
+
+    /// The fence's last marker in the append-only file that the server has started from.
+    fn loaded(&self) -> Option<Loaded> {
+        let words: Vec<_> = self.text("quorate_loaded").split(' ').collect();
+        let [history, offset, exact, synced, before @ ..] = &words[..] else {
+            return None;
+        };
+        let before = match before {
+            [history, offset, ..] => Some(((*history).into(), offset.parse().ok()?)),
+            _ => None,
+        };
+        Some(Loaded {
+            history: (*history).into(),
+            offset: offset.parse().ok()?,
+            is_exact: *exact == "1",
+            is_synced: *synced == "1",
+            before,
+        })
+    }
+
+    /// Whether it has an append-only file, or saves snapshots and has one.
+    fn has_files(&self, saves: bool) -> bool {
+        let counts = ["rdb_saves", "rdb_last_load_keys_loaded"];
+        let has_snapshot = counts
+            .iter()
+            .any(|it| self.number(it).is_ok_and(|it| it > 0));
+        self.text("aof_enabled") == "1" || saves && has_snapshot
     }
 }
 
@@ -170,6 +179,15 @@ async fn check_rights(connection: &mut Connection) -> io::Result<()> {
     };
     let mut errors = replies.into_iter().filter_map(Result::err);
     errors.find(is_denial).map_or(Ok(()), Err)
+}
+
+fn explain_config(error: io::Error) -> io::Error {
+    match Cause::of(&error) {
+        Cause::UnknownCommand => io::Error::other(
+            "it has no command `CONFIG`; set `redis.config_command` to its new name, or to \"\"",
+        ),
+        _ => error,
+    }
 }
 
 impl Server {
@@ -199,7 +217,9 @@ impl Server {
                 .filter(|it| is_running(*it) == Some(true)),
             clocks: None,
             refusal: None,
-            settings: BTreeMap::new(),
+            config_command: config.config_command().map(String::from),
+            // Redis' default, for a server whose settings cannot be read.
+            settings: [("replica-priority".into(), "100".into())].into(),
             settings_at: Time::ZERO,
             vouched: None,
             only_ledgers: Some(String::new()),
@@ -246,12 +266,15 @@ impl Server {
     async fn exchange(&mut self, until: Option<Time>) -> io::Result<Info> {
         let deadline = until.and_then(|it| self.module_time(it));
         let fence = [FENCE, &deadline.unwrap_or(-1).to_string()];
-        let reads_settings = boot_time() >= self.settings_at + SETTINGS_INTERVAL;
+        let is_due = boot_time() >= self.settings_at + SETTINGS_INTERVAL;
+        let settings = (self.config_command.as_deref().filter(|_| is_due))
+            .map(|command| [&[command, "GET"][..], &SETTINGS].concat());
+        let reads_settings = settings.is_some();
         let mut commands: Vec<&[&str]> = Vec::new();
         commands.extend(self.clocks.map(|_| fence.as_slice()));
-        commands.extend(reads_settings.then_some(SETTINGS.as_slice()));
+        commands.extend(settings.as_deref());
         commands.push(&["PING"]);
-        commands.push(&["INFO", "replication", "persistence", "keyspace"]);
+        commands.push(&["INFO", "replication", "persistence", "keyspace", "quorate"]);
         let mut replies = self.connection.call_all(&commands).await?;
         let mut last = || replies.pop().expect("each command has a reply");
         let info = Info(text_of(&last()?));
@@ -261,7 +284,7 @@ impl Server {
         }
         // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
         self.refusal = (last().err()).filter(|error| Cause::of(error) != Cause::MasterDown);
-        if reads_settings && let Frame::Array(items) = last()? {
+        if reads_settings && let Frame::Array(items) = last().map_err(explain_config)? {
             let pairs = items.chunks_exact(2);
             self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
             self.settings_at = boot_time();
@@ -308,6 +331,8 @@ impl Server {
             priority: priority.map_or(i32::MIN, |it| -it),
             is_hidden: self.setting("replica-announced") == Some("no"),
             has_fence: self.clocks.is_some(),
+            has_files: info.has_files(self.setting("save").is_some()),
+            refusal: (self.refusal.take()).map(|error| format!("Redis at {address}: {error}")),
             databases: self.used_databases(&info).await?,
             is_tail_saved: false,
         })
@@ -428,12 +453,14 @@ impl Redis {
             clients: Clients::default(),
             pid: None,
             run: String::new(),
-            refusing: None,
         }
     }
 
+    pub(super) fn pid(&self) -> Option<u32> {
+        self.pid
+    }
+
     pub(super) async fn carry_out(&mut self, order: &Order) -> Result<Observation, Outage> {
-        self.refusing = None;
         in_time(self.try_order(order)).await.map_err(|error| {
             // The servers' history tells a hang from a crash by these words.
             let why = match error.kind() {
@@ -441,9 +468,8 @@ impl Redis {
                 _ => format!("Redis at {}: {error}", self.config.address),
             };
             // A refusal proves nothing: a proxy or a firewall can refuse for a server that lives.
-            match (self.pid.and_then(is_running), self.refusing.take()) {
-                (Some(false), _) => Outage::Stopped(why),
-                (_, Some(seen)) => Outage::Refusing { why, seen },
+            match self.pid.and_then(is_running) {
+                Some(false) => Outage::Stopped(why),
                 _ => Outage::Unknown(why),
             }
         })
@@ -478,13 +504,6 @@ impl Redis {
                 _ => None,
             };
             let mut seen = server.observe(address, until).await?;
-            if let Some(error) = server.refusal.take() {
-                self.refusing = Some(Box::new(seen.clone()));
-                if *order == Order::Park {
-                    server.carry_out(order, &seen.role, clients).await?;
-                }
-                return Err(error);
-            }
             if server.carry_out(order, &seen.role, clients).await? {
                 seen = server.observe(address, None).await?;
             }
@@ -554,7 +573,8 @@ mod tests {
                     offset: expected,
                     is_empty,
                     is_append_only: false,
-                    has_backlog: false
+                    has_backlog: false,
+                    loaded: None,
                 }
             );
         }

@@ -17,12 +17,11 @@ use quorate_failover::{
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::config::DatabaseConfig;
 use super::divergence::Saver;
-use super::exec::Exec;
+use super::driver::Driver;
 use super::hosting::{GroupAnswer, Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
-use super::redis::Redis;
+use super::redis::{logins, process};
 use super::state_file::StateFile;
 use super::{FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, setting, shard_of};
 use crate::config::Config;
@@ -33,6 +32,7 @@ use crate::session::{file_name, state_directories};
 
 /// How often Redis is asked. It bounds how long its death goes unnoticed.
 const REDIS_INTERVAL: Duration = Duration::from_millis(100);
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// What the runner's tasks send it.
 struct Inputs {
@@ -40,6 +40,10 @@ struct Inputs {
     answers: mpsc::UnboundedReceiver<(Time, Status)>,
     questions: mpsc::Receiver<(Question, oneshot::Sender<Status>)>,
     groups: mpsc::UnboundedReceiver<GroupAnswer>,
+    /// The database's process, and when that was last looked at.
+    process: (watch::Receiver<Option<u32>>, Time),
+    /// Which of the database's passwords does not work.
+    login_warning: watch::Receiver<Option<String>>,
 }
 
 /// The other agents.
@@ -61,6 +65,7 @@ struct Backbone {
     leadership: Option<Leadership>,
     has_group: bool,
     is_paused: bool,
+    refuses_login: bool,
     group_changed: Arc<Notify>,
 }
 
@@ -75,35 +80,6 @@ pub(crate) struct Runner {
     backbone: Backbone,
     published: watch::Sender<Published>,
     tasks: JoinSet<()>,
-}
-
-async fn drive(
-    config: DatabaseConfig,
-    node: NodeName,
-    mut saver: Saver,
-    mut orders: mpsc::UnboundedReceiver<Order>,
-    results: mpsc::UnboundedSender<Result<Observation, Outage>>,
-) {
-    let (ttl, mut run) = (config.ttl(), String::new());
-    let mut redis = config.redis.map(Redis::new);
-    let mut exec = config.exec.map(|it| Exec::new(it, node, ttl));
-    while let Some(order) = orders.recv().await {
-        saver.before(&order);
-        let mut result = match (&mut redis, &mut exec) {
-            (Some(redis), _) => redis.carry_out(&order).await,
-            (_, Some(exec)) => exec.carry_out(&order).await,
-            (None, None) => unreachable!("the file was checked"),
-        };
-        if let Ok(seen) = &mut result {
-            // The order is about the copy that was last observed.
-            let is_same = std::mem::replace(&mut run, seen.run.clone()) == seen.run;
-            if let (Order::Save(tail), true) = (&order, is_same) {
-                seen.is_tail_saved = saver.save(tail, seen).await;
-            }
-        }
-        // The runner may have ended.
-        let _ = results.send(result);
-    }
 }
 
 fn describe(status: &Status) -> String {
@@ -125,7 +101,9 @@ fn describe(status: &Status) -> String {
         (None, _) => "down".into(),
     };
     let problem = status.problem.as_ref().map(|it| format!("; {it}"));
-    format!("the database is {role}{}", problem.unwrap_or_default())
+    let warning = status.warning.as_ref().map(|it| format!("; warning: {it}"));
+    let more = String::from_iter([problem, warning].into_iter().flatten());
+    format!("the database is {role}{more}")
 }
 
 impl Runner {
@@ -153,6 +131,8 @@ impl Runner {
             node: node.clone(),
             port: port.url(),
             ttl,
+            busy_timeout: database.busy_timeout(),
+            boot_id: std::fs::read_to_string(BOOT_ID).ok(),
             interval,
             seed: quorate_client::replica::new_data_id().0,
         };
@@ -180,13 +160,20 @@ impl Runner {
             published.subscribe(),
         );
         let saver = saver.map_err(|it| AgentError::State(tails, it))?;
-        tasks.spawn(drive(
-            database.clone(),
-            node.clone(),
-            saver,
-            to_drive,
-            result,
-        ));
+        let handle = Handle {
+            set,
+            shard: shard.clone(),
+            ttl,
+            published: published.subscribe(),
+            questions: question,
+            steps: Arc::default(),
+        };
+        let (driver, pid) = Driver::new(database, node.clone(), handle.clone());
+        tasks.spawn(driver.run(saver, to_drive, result));
+        let (warning, login_warning) = watch::channel(None);
+        if let Some(redis) = database.redis.clone() {
+            tasks.spawn(logins::check_forever(redis, published.subscribe(), warning));
+        }
         tasks.spawn(super::lag::report_forever(
             client.clone(),
             shard.clone(),
@@ -201,13 +188,7 @@ impl Runner {
         let mut spec = NodeSpec::new(node.clone());
         spec.labels = own.labels;
         let mut runner = Self {
-            handle: Handle {
-                set,
-                shard,
-                ttl,
-                published: published.subscribe(),
-                questions: question,
-            },
+            handle,
             node,
             manager,
             state: Arc::new(state),
@@ -217,6 +198,8 @@ impl Runner {
                 answers,
                 questions,
                 groups,
+                process: (pid, Time::ZERO),
+                login_warning,
             },
             peers: Peers {
                 login: port.login(),
@@ -235,6 +218,7 @@ impl Runner {
                 leadership: None,
                 has_group: false,
                 is_paused: false,
+                refuses_login: false,
                 group_changed,
             },
             published,
@@ -279,7 +263,8 @@ impl Runner {
             // An election that was under way may give it a tenure after the signal.
             has_withdrawn =
                 is_stopping && self.manager.has_tenure() && (has_withdrawn || self.withdraw());
-            if let Some((to, status)) = reply {
+            if let Some((to, mut status)) = reply {
+                status.warning = self.warning();
                 // The asker may be gone.
                 let _ = to.send(status);
             }
@@ -309,7 +294,25 @@ impl Runner {
         true
     }
 
+    fn warning(&self) -> Option<String> {
+        let own =
+            "the servers refuse the agent's login; correct `login.password`, and reload the agent";
+        let database = self.inputs.login_warning.borrow().clone();
+        database.or_else(|| self.backbone.refuses_login.then(|| own.into()))
+    }
+
+    fn look_at_process(&mut self, now: Time) {
+        let (pid, looked_at) = &mut self.inputs.process;
+        if now >= *looked_at + REDIS_INTERVAL {
+            *looked_at = now;
+            if pid.borrow().is_some_and(process::is_working) {
+                self.manager.on_work(now);
+            }
+        }
+    }
+
     fn on_answer(&mut self, answer: GroupAnswer) {
+        self.backbone.refuses_login = matches!(answer, GroupAnswer::LoginFailed);
         match answer {
             GroupAnswer::Found(group) => self.on_group(*group),
             GroupAnswer::Missing => {
@@ -378,7 +381,10 @@ impl Runner {
 
     fn on_session(&mut self, input: Option<Input>) {
         match input {
-            Some(Input::Opened(session)) => self.backbone.session = Some(session),
+            Some(Input::Opened(session)) => {
+                self.manager.on_opened(session.key());
+                self.backbone.session = Some(session);
+            }
             Some(Input::Event(event)) => self.on_event(event),
             Some(Input::Denied) => self.on_denied(),
             None => {
@@ -482,6 +488,7 @@ impl Runner {
             let until = leadership.valid_until().unwrap_or_default();
             self.manager.on_lease(leadership.fencing_token(), until);
         }
+        self.look_at_process(boot_time());
         for output in self.manager.step(boot_time()) {
             match output {
                 Output::Store(stored) => self.store(*stored).await?,
@@ -498,7 +505,8 @@ impl Runner {
         match (self.manager.wants_session(boot_time()), &backbone.hosting) {
             (true, None) if backbone.has_group => {
                 let (client, options) = (backbone.client.clone(), backbone.options.clone());
-                backbone.hosting = Some(Hosting::start(client, options, self.handle.set.clone()));
+                let (set, abandoned) = (self.handle.set.clone(), self.manager.abandoned_session());
+                backbone.hosting = Some(Hosting::start(client, options, set, abandoned));
             }
             (false, Some(_)) => {
                 self.manager.on_unassigned(boot_time());
@@ -523,7 +531,7 @@ impl Runner {
     }
 
     fn publish(&self) {
-        let next = Published {
+        let mut next = Published {
             view: self.manager.view(boot_time()),
             ports: self
                 .peers
@@ -534,6 +542,7 @@ impl Runner {
             confirmed_until: self.confirmed_until(),
             is_paused: self.backbone.is_paused,
         };
+        next.view.own.warning = self.warning();
         let state = describe(&next.view.own);
         if describe(&self.published.send_replace(next).view.own) != state {
             log(&format!("{}: {state}", self.handle.set));

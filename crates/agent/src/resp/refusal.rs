@@ -7,6 +7,8 @@ use std::io;
 pub(crate) enum Cause {
     /// The user lacks a permission, for the command or inside a script.
     NoPermission,
+    /// The password is wrong or missing.
+    Login,
     ScriptSyntax,
     /// The command was renamed, or its module is not loaded.
     UnknownCommand,
@@ -39,7 +41,9 @@ pub(super) fn refused(command: &str, reply: String) -> io::Error {
 impl Cause {
     /// Most replies have only the code `ERR`, and a script's reply wraps that of its command.
     pub(crate) fn parse(reply: &str) -> Self {
-        const PHRASES: [(&str, Cause); 7] = [
+        const PHRASES: [(&str, Cause); 9] = [
+            ("WRONGPASS", Cause::Login),
+            ("NOAUTH", Cause::Login),
             ("NOPERM", Cause::NoPermission),
             ("ACL", Cause::NoPermission),
             ("user executing", Cause::NoPermission),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use quorate_merge::matches_glob;
 use ring::digest::{SHA256, digest};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -77,20 +78,6 @@ pub(super) async fn serve(port: &Port, id: i64, mut connection: Connection) {
     }
 }
 
-/// Whether a channel matches a pattern, in which only `*` is special.
-fn matches(pattern: &str, channel: &str) -> bool {
-    let Some((head, tail)) = pattern.split_once('*') else {
-        return pattern == channel;
-    };
-    let (middle, end) = tail.rsplit_once('*').unwrap_or(("", tail));
-    let rest = channel.strip_prefix(head);
-    let rest = rest.and_then(|rest| rest.strip_suffix(end));
-    let after = |rest| {
-        (middle.split('*')).try_fold(rest, |rest: &str, part| Some(rest.split_once(part)?.1))
-    };
-    rest.and_then(after).is_some()
-}
-
 impl Client<'_> {
     async fn on_request(&mut self, words: &[String]) -> Vec<Reply> {
         let Some((name, arguments)) = words.split_first() else {
@@ -112,14 +99,21 @@ impl Client<'_> {
             }
             ("ping", []) => Ok(Reply::Status("PONG".into())),
             ("ping" | "echo", [text]) => Ok(Reply::text(text)),
-            ("client", [what, ..])
-                if ["setname", "setinfo"].contains(&what.to_ascii_lowercase().as_str()) =>
-            {
-                Ok(Reply::ok())
-            }
+            ("client", [what, ..]) => self.about_itself(&what.to_ascii_lowercase()),
             (name, arguments) => queries::answer(self.port, name, arguments).await,
         };
         vec![reply.unwrap_or_else(|error| error)]
+    }
+
+    /// The port has no keys and evicts no client, so these options change nothing.
+    fn about_itself(&self, what: &str) -> Result<Reply, Reply> {
+        match what {
+            "setname" | "setinfo" | "tracking" | "no-evict" | "no-touch" | "capa" => {
+                Ok(Reply::ok())
+            }
+            "id" => Ok(Reply::Integer(self.id)),
+            _ => Err(Reply::error(format!("ERR unknown subcommand '{what}'"))),
+        }
     }
 
     fn log_in(&mut self, user: &str, password: &str) -> Result<Reply, Reply> {
@@ -217,25 +211,11 @@ impl Client<'_> {
             .channels
             .get(channel)
             .map(|_| push(&["message", channel, text]));
-        let patterns = self.patterns.iter().filter(|it| matches(it, channel));
+        let is_match = |pattern: &&String| matches_glob(pattern.as_bytes(), channel.as_bytes());
+        let patterns = self.patterns.iter().filter(is_match);
         direct
             .into_iter()
             .chain(patterns.map(|it| push(&["pmessage", it, channel, text])))
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::matches;
-
-    #[test]
-    fn asterisks_match_any_text() {
-        for pattern in ["*", "+switch-master", "+s*", "*master", "+*-*r"] {
-            assert!(matches(pattern, "+switch-master"), "{pattern}");
-        }
-        for pattern in ["", "-*", "*slave*", "+switch-master*r"] {
-            assert!(!matches(pattern, "+switch-master"), "{pattern}");
-        }
     }
 }

@@ -1,13 +1,13 @@
 //! Turns changes of a replica set into Sentinel's events.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_client::boot_time;
+use quorate_client::{Time, boot_time};
 use tokio::sync::broadcast::Sender;
 
 use super::queries::{is_usable, replicas};
-use crate::database::Handle;
+use crate::database::{Handle, Published};
 use crate::resp::split_address;
 
 /// Lettuce ignores events for five seconds after the first, so the replicas are announced again.
@@ -28,50 +28,117 @@ fn spaced(address: &str) -> String {
     split_address(address).map_or_else(String::new, |(host, port)| format!("{host} {port}"))
 }
 
+/// What the subscribers have been told of one set.
+struct Announcer {
+    set: String,
+    events: Sender<Event>,
+    primary: Option<String>,
+    is_primary_down: bool,
+    /// Whether clients may read at each replica.
+    replicas: BTreeMap<String, bool>,
+    /// The last change, until it was repeated.
+    changed_at: Option<Time>,
+}
+
+impl Announcer {
+    fn send(&self, channel: &'static str, text: String) {
+        // There may be no subscriber.
+        drop(self.events.send(Event::Message { channel, text }));
+    }
+
+    fn send_about(&self, channel: &'static str, replica: &str, primary: &str) {
+        let (address, primary) = (spaced(replica), spaced(primary));
+        let text = format!("slave {replica} {address} @ {} {primary}", self.set);
+        self.send(channel, text);
+    }
+
+    fn send_switch(&self, old: &str, new: &str) {
+        let text = format!("{} {} {}", self.set, spaced(old), spaced(new));
+        self.send("+switch-master", text);
+    }
+
+    /// A primary that hands over is not down.
+    fn on_no_primary(&mut self, published: &Published) {
+        let Some(primary) = self.primary.as_deref().filter(|_| !self.is_primary_down) else {
+            return;
+        };
+        if replicas(published).any(|(address, it)| address == primary && it.role.is_some()) {
+            return;
+        }
+        let about = format!("master {} {}", self.set, spaced(primary));
+        let needed = published.view.answers_needed.unwrap_or(0);
+        self.send("+sdown", about.clone());
+        self.send("+odown", format!("{about} #quorum {needed}/{needed}"));
+        self.is_primary_down = true;
+    }
+
+    fn on_primary(&mut self, now: Time, primary: &str, published: &Published) {
+        let was_down = std::mem::take(&mut self.is_primary_down);
+        let old = self.primary.replace(primary.into());
+        if old.as_deref() != Some(primary) {
+            self.send_switch(old.as_deref().unwrap_or(primary), primary);
+            // Sentinel announces all replicas anew, and node-redis listens only for that.
+            self.replicas.clear();
+            self.changed_at = Some(now);
+        } else if was_down {
+            for channel in ["-sdown", "-odown"] {
+                self.send(channel, format!("master {} {}", self.set, spaced(primary)));
+            }
+        }
+        for (address, status) in replicas(published).filter(|(_, it)| !it.is_hidden) {
+            let is_up = is_usable(status, Some(primary));
+            let channels: &[_] = match (self.replicas.insert(address.into(), is_up), is_up) {
+                (None, true) => &["+slave"],
+                (None, false) => &["+slave", "+sdown"],
+                // Some clients add a replica only at `+slave`.
+                (Some(false), true) => &["-sdown", "+slave"],
+                (Some(true), false) => &["+sdown"],
+                (Some(_), _) => continue,
+            };
+            for channel in channels {
+                self.send_about(channel, address, primary);
+            }
+            self.changed_at = Some(now);
+        }
+        let is_gone = |known: &String, _: &mut bool| {
+            !replicas(published).any(|(address, it)| address == known && !it.is_hidden)
+        };
+        for (address, _) in Vec::from_iter(self.replicas.extract_if(.., is_gone)) {
+            self.send_about("+sdown", &address, primary);
+        }
+        if (self.changed_at.take_if(|at| now.since(*at) > REPEAT_DELAY)).is_some() {
+            self.repeat(primary);
+        }
+    }
+
+    fn repeat(&self, primary: &str) {
+        let mut usable = self.replicas.iter().filter(|(_, is_up)| **is_up).peekable();
+        if usable.peek().is_none() {
+            self.send_switch(primary, primary);
+        }
+        usable.for_each(|(address, _)| self.send_about("+slave", address, primary));
+    }
+}
+
 pub(super) async fn publish(mut database: Handle, events: Sender<Event>) {
-    let (mut primary, mut known_at, mut changed_at) = (None::<String>, None, None);
-    let (set, mut usable) = (database.set.clone(), BTreeSet::new());
-    // There may be no subscriber.
-    let send = |channel, text| drop(events.send(Event::Message { channel, text }));
+    let mut known_at = None;
+    let mut announcer = Announcer {
+        set: database.set.to_string(),
+        events,
+        primary: None,
+        is_primary_down: false,
+        replicas: BTreeMap::new(),
+        changed_at: None,
+    };
     while database.published.changed().await.is_ok() {
         let (published, now) = (database.published.borrow(), boot_time());
-        let Some(address) = published.primary() else {
-            if known_at
-                .take_if(|at| now.since(*at) > 3 * database.ttl)
-                .is_some()
-            {
-                drop(events.send(Event::Unknown));
-            }
-            continue;
-        };
-        known_at = Some(now);
-        if primary.as_deref() != Some(address) {
-            changed_at = Some(now);
-            let old = primary.replace(address.into());
-            let old = spaced(old.as_deref().unwrap_or(address));
-            send("+switch-master", format!("{set} {old} {}", spaced(address)));
+        if let Some(primary) = published.primary() {
+            known_at = Some(now);
+            announcer.on_primary(now, primary, &published);
+        } else if (known_at.take_if(|at| now.since(*at) > 3 * database.ttl)).is_some() {
+            drop(announcer.events.send(Event::Unknown));
+        } else {
+            announcer.on_no_primary(&published);
         }
-        let next =
-            replicas(&published).filter(|(_, it)| !it.is_hidden && is_usable(it, Some(address)));
-        let next: BTreeSet<_> = next.map(|(address, _)| address.to_owned()).collect();
-        let about = |it: &String| format!("slave {it} {} @ {set} {}", spaced(it), spaced(address));
-        if next != usable {
-            changed_at = Some(now);
-        } else if changed_at
-            .take_if(|at| now.since(*at) > REPEAT_DELAY)
-            .is_some()
-        {
-            next.iter().for_each(|it| send("+slave", about(it)));
-            if next.is_empty() {
-                send("+switch-master", format!("{set} {0} {0}", spaced(address)));
-            }
-        }
-        next.difference(&usable)
-            .for_each(|it| send("+slave", about(it)));
-        usable
-            .difference(&next)
-            .filter(|it| *it != address)
-            .for_each(|it| send("+sdown", about(it)));
-        usable = next;
     }
 }

@@ -10,7 +10,7 @@ use crate::database::{Handle, Published};
 /// A gauge's name after `quorate_database_`, its help, and its value.
 type Gauge = (&'static str, &'static str, fn(&Published) -> u64);
 
-const GAUGES: [Gauge; 9] = [
+const GAUGES: [Gauge; 10] = [
     ("up", "1 while the database answers", |it| {
         it.view.own.role.is_some().into()
     }),
@@ -48,6 +48,11 @@ const GAUGES: [Gauge; 9] = [
     ("paused", "1 while failover is paused", |it| {
         it.is_paused.into()
     }),
+    (
+        "login_fails",
+        "1 while one of its passwords is refused",
+        |it| it.view.own.warning.is_some().into(),
+    ),
     ("lag_bytes", "How far it is behind the primary", lag),
 ];
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use quorate_client::{FencingToken, TransferMode, boot_time};
 use quorate_failover::{Question, Role, Status};
-use ring::digest::{SHA256, digest};
 
 use super::Port;
 use super::client::VERSION;
+use super::instances::{self, other_agents, run_id};
 use crate::database::{Handle, Published};
 use crate::resp::{Reply, split_address};
 
@@ -53,6 +53,7 @@ async fn sentinel(port: &Port, what: &str, arguments: &[&str]) -> Result<Reply, 
         drop(tokio::time::timeout(PRIMARY_TIMEOUT, known).await);
     }
     let published = |name| port.database(name).map(|it| it.published.borrow().clone());
+    let primary = |database| instances::primary(port, database);
     match (what, arguments) {
         ("masters", []) => Ok(Reply::List(port.databases.iter().map(primary).collect())),
         ("master", [name]) => port.database(name).map(primary),
@@ -66,81 +67,15 @@ async fn sentinel(port: &Port, what: &str, arguments: &[&str]) -> Result<Reply, 
                 Reply::texts([host, &port.to_string()])
             }))
         }
-        ("replicas" | "slaves", [name]) => {
-            let published = published(name)?;
-            let all = replicas(&published)
-                .filter(|(_, it)| !it.is_hidden)
-                .map(|(address, it)| replica(address, it, published.primary()));
-            Ok(Reply::List(all.collect()))
-        }
-        ("sentinels", [name]) => Ok(Reply::List(
-            published(name)?
-                .ports
-                .iter()
-                .map(|it| other_agent(it))
-                .collect(),
-        )),
-        ("myid", []) => Ok(Reply::Text(run_id(&port.config.url()))),
+        ("replicas" | "slaves", [name]) => port.database(name).map(instances::replica_list),
+        ("sentinels", [name]) => Ok(instances::agent_list(port, port.database(name)?)),
+        ("myid", []) => Ok(Reply::Text(run_id(&port.config.address()))),
         ("ckquorum", [name]) => check_quorum(&published(name)?),
         ("failover", [name, ..]) => fail_over(port, port.database(name)?).await,
         _ => Err(Reply::error(format!(
             "ERR unknown subcommand '{what}', or wrong number of arguments; see `quorate redis --help`"
         ))),
     }
-}
-
-/// Forty hexadecimal digits, as Sentinel's ids have.
-fn run_id(text: &str) -> String {
-    let hash = digest(&SHA256, text.as_bytes());
-    hash.as_ref()[..20]
-        .iter()
-        .map(|it| format!("{it:02x}"))
-        .collect()
-}
-
-/// All fields are strings.
-fn instance(name: &str, address: &str, flags: &str, more: &[(&'static str, String)]) -> Reply {
-    let (host, port) = split_address(address).unwrap_or(("?", 0));
-    let fields = [
-        ("name", name.into()),
-        ("ip", host.into()),
-        ("port", port.to_string()),
-        ("runid", run_id(address)),
-        ("flags", flags.into()),
-    ];
-    let fields = fields.iter().chain(more);
-    Reply::Map(
-        fields
-            .map(|(name, value)| (*name, Reply::text(value)))
-            .collect(),
-    )
-}
-
-fn primary(database: &Handle) -> Reply {
-    let published = database.published.borrow();
-    let flags = match published.primary() {
-        Some(_) => "master",
-        None => "master,s_down,o_down,disconnected",
-    };
-    let more = [
-        ("num-slaves", replicas(&published).count().to_string()),
-        ("num-other-sentinels", published.ports.len().to_string()),
-        (
-            "quorum",
-            published.view.answers_needed.unwrap_or(0).to_string(),
-        ),
-        (
-            "down-after-milliseconds",
-            database.ttl.as_millis().to_string(),
-        ),
-        ("role-reported", "master".into()),
-    ];
-    instance(
-        database.set.as_str(),
-        published.primary().unwrap_or_default(),
-        flags,
-        &more,
-    )
 }
 
 /// The databases other than the primary, with their addresses.
@@ -150,7 +85,7 @@ pub(super) fn replicas(published: &Published) -> impl Iterator<Item = (&str, &St
     all.filter(|(address, _)| Some(*address) != published.primary())
 }
 
-fn is_linked(status: &Status, primary: Option<&str>) -> bool {
+pub(super) fn is_linked(status: &Status, primary: Option<&str>) -> bool {
     matches!(&status.role, Some(Role::Following { address, is_linked: true }) if primary.is_none_or(|it| it == address))
 }
 
@@ -158,40 +93,6 @@ fn is_linked(status: &Status, primary: Option<&str>) -> bool {
 pub(super) fn is_usable(status: &Status, primary: Option<&str>) -> bool {
     is_linked(status, primary) && !status.is_behind()
         || status.role.is_some() && status.problem.is_none()
-}
-
-fn replica(address: &str, status: &Status, primary: Option<&str>) -> Reply {
-    let flags = if is_usable(status, primary) {
-        "slave"
-    } else {
-        "slave,s_down,disconnected"
-    };
-    let link = if is_linked(status, primary) {
-        "ok"
-    } else {
-        "err"
-    };
-    let (host, port) = primary.and_then(split_address).unwrap_or(("?", 0));
-    let more = [
-        ("role-reported", "slave".into()),
-        ("master-link-status", link.into()),
-        ("master-host", host.into()),
-        ("master-port", port.to_string()),
-        (
-            "slave-priority",
-            status.priority.checked_neg().unwrap_or(0).to_string(),
-        ),
-        (
-            "slave-repl-offset",
-            status.position.unwrap_or_default().offset.to_string(),
-        ),
-    ];
-    instance(address, address, flags, &more)
-}
-
-fn other_agent(url: &str) -> Reply {
-    let address = url.split_once("://").map_or(url, |(_, it)| it);
-    instance(&run_id(address), address, "sentinel", &[])
 }
 
 /// Why the loss of the primary would not be repaired.
@@ -257,7 +158,7 @@ fn info(port: &Port) -> String {
             },
             published.primary().unwrap_or("?:0"),
             replicas(&published).count(),
-            published.ports.len() + 1
+            other_agents(port, &published).len() + 1
         );
     }
     text

@@ -33,6 +33,9 @@ pub(crate) struct AgentArgs {
 impl AgentArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = read_config(&self.config)?;
+        for warning in config.warnings() {
+            crate::output::note(format!("warning: {warning}"));
+        }
         if self.check_config {
             self.check_programs(&config)?;
             let path = self.config.display();

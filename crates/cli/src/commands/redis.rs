@@ -3,15 +3,16 @@
 
 mod import;
 mod ports;
+mod recovery;
 mod status;
 
 use std::time::{Duration, Instant};
 
 use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
-use quorate_client::api::{AgentDetail, GroupDetail};
+use quorate_client::api::{AgentDetail, Done, GroupDetail, GroupView};
 use quorate_client::{
     ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
-    ReplicaStatus, ShardSpec,
+    RECOVERY_LABEL, ReplicaStatus, ShardSpec,
 };
 
 use crate::commands::group::TransferArgs;
@@ -45,6 +46,8 @@ enum Command {
     Pause(SetArgs),
     /// End a pause.
     Resume(SetArgs),
+    /// Choose what happens when too few instances have kept their votes, as after a power cut.
+    Recovery(recovery::RecoveryArgs),
     /// Print an agent's file for this host, from its `sentinel.conf`.
     Import(import::ImportArgs),
 }
@@ -137,6 +140,21 @@ impl Set {
         found.next().map(|it| it.spec).ok_or_else(|| self.unknown())
     }
 
+    /// Adds or removes one of the labels that hold a set's options.
+    async fn switch_label(
+        &self,
+        client: &Client,
+        group: GroupView,
+        label: &str,
+        is_on: bool,
+    ) -> anyhow::Result<Done> {
+        let (mut spec, revision) = (group.spec, Some(group.spec_revision));
+        spec.prefer.retain(|(name, _)| name != label);
+        spec.prefer
+            .extend(is_on.then(|| (label.into(), "true".into())));
+        Ok(client.update_group(&self.shard, spec, revision).await?)
+    }
+
     /// Waits until the shard's replicas satisfy `is_done`.
     async fn wait(
         &self,
@@ -219,6 +237,7 @@ impl RedisArgs {
             Command::Remove(args) => remove(context, args).await,
             Command::Pause(args) => pause(context, args, true).await,
             Command::Resume(args) => pause(context, args, false).await,
+            Command::Recovery(args) => args.run(context).await,
             Command::Import(args) => args.run(),
         }
     }
@@ -227,7 +246,10 @@ impl RedisArgs {
 /// The spec of a new set.
 pub(crate) fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
     let group = GroupSpec {
-        prefer: vec![(FIRST_PRIMARY_LABEL.into(), primary.to_string())],
+        prefer: vec![
+            (FIRST_PRIMARY_LABEL.into(), primary.to_string()),
+            (RECOVERY_LABEL.into(), "true".into()),
+        ],
         handover_deadline_ms: HANDOVER_DEADLINE_MS,
         // A switch disconnects all clients, which is too costly for balancing leaders.
         spread: false,
@@ -487,12 +509,8 @@ async fn pause(context: &Context, args: &SetArgs, is_paused: bool) -> anyhow::Re
     if args.careful.dry_run {
         return context.say(&format!("would {what} `{}`", set.name));
     }
-    let mut spec = group.spec;
-    spec.prefer.retain(|(name, _)| name != PAUSED_LABEL);
-    spec.prefer
-        .extend(is_paused.then(|| (PAUSED_LABEL.into(), "true".into())));
-    let done = client
-        .update_group(&set.shard, spec, Some(group.spec_revision))
+    let done = set
+        .switch_label(&client, group, PAUSED_LABEL, is_paused)
         .await?;
     context.done(
         &done,

@@ -19,7 +19,7 @@ use crate::exit::{Code, Failure};
 use crate::output::{self, Table};
 use crate::signals::StopSignals;
 use events::Event;
-use lab::{Lab, Manager, Programs};
+use lab::{Files, Lab, Manager, Programs};
 use witness::Findings;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -52,6 +52,9 @@ pub(crate) struct RedisArgs {
     /// Chooses the faults; random by default.
     #[arg(long, value_name = "N", requires = "faults")]
     seed: Option<u64>,
+    /// Let instances restart empty in those faults, one at a time.
+    #[arg(long, requires = "faults")]
+    without_files: bool,
     /// The program of Redis or Valkey.
     #[arg(long, value_name = "FILE", default_value = "redis-server")]
     redis_server: PathBuf,
@@ -141,7 +144,13 @@ impl RedisArgs {
             }
             output::line("")?;
         }
-        let mut lab = Lab::start(programs, &directory.join("shop"), Manager::Quorate).await?;
+        let mut lab = Lab::start(
+            programs,
+            &directory.join("shop"),
+            Manager::Quorate,
+            Files::None,
+        )
+        .await?;
         lab.cluster().inspect(|it| it.announce_console());
         let report = match (self.partitions, self.tail) {
             (Some(count), _) => shop::soak(&mut lab, count).await?,
@@ -164,7 +173,11 @@ impl RedisArgs {
             let seed = self
                 .seed
                 .unwrap_or_else(|| quorate_client::boot_time().0 % 1_000_000);
-            let findings = soak::faults(programs, directory, count, seed).await?;
+            let files = match self.without_files {
+                true => Files::None,
+                false => Files::Synced,
+            };
+            let findings = soak::faults(programs, directory, (count, seed), files).await?;
             return Ok(only(format!("{count} faults of seed {seed}"), findings));
         }
         if let Some(count) = self.switches {

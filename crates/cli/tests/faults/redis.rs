@@ -186,7 +186,7 @@ fn rolling_restart_keeps_data_that_is_only_in_memory() {
 }
 
 #[test]
-fn cold_start_waits_for_an_operator_and_takes_the_newest_file() {
+fn manual_recovery_waits_for_an_operator_and_takes_the_newest_file() {
     for more in ["", "appendonly yes\nappendfsync always\n"]
         .into_iter()
         .filter(|_| has_redis())
@@ -195,6 +195,12 @@ fn cold_start_waits_for_an_operator_and_takes_the_newest_file() {
         (0..3).for_each(|n| set.configure_redis(n, &(module() + more)));
         set.create();
         set.wait_well();
+        set.run(&["recovery", "db", "manual"]).ok();
+        assert!(
+            set.run(&["status", "db"])
+                .out
+                .contains("waits for a person")
+        );
         set.run(&["switch", "db", "--to", "n1"]).ok();
         set.write(set.wait_well(), "first");
         for n in [0, 2, 1] {

@@ -37,7 +37,12 @@ fn demo_says_how_to_install_redis() {
 fn random_faults_lose_no_confirmed_write_and_switches_none() {
     reserve_processes(9);
     if has_redis() {
-        assert!(demo(&["--faults", "25"])[0]["writes"].as_u64() > Some(0));
+        for flags in [
+            &["--faults", "15"][..],
+            &["--faults", "10", "--without-files"],
+        ] {
+            assert!(demo(flags)[0]["writes"].as_u64() > Some(0));
+        }
         let run = &demo(&["--switches", "10"])[0];
         assert_eq!(
             (&run["lost"], &run["switches"]["full_syncs"]),

@@ -148,6 +148,20 @@ impl Set {
         set
     }
 
+    /// Three nodes with more lines in `redis.conf`, and in the agents' tables of the database.
+    pub(crate) fn started_with(redis: &str, database: &str) -> Self {
+        let mut set = Self::prepare(3);
+        for (n, node) in set.nodes.iter().enumerate() {
+            set.configure_redis(n, &(module() + redis));
+            let address = format!("redis.address = '127.0.0.1:{}'", node.port);
+            set.configure_agent(n, "", &format!("{address}\n{database}"));
+        }
+        set.create();
+        assert_eq!(set.wait_well(), 0);
+        set.write(0, "first");
+        set
+    }
+
     pub(crate) fn run(&self, words: &[&str]) -> crate::support::Said {
         run(self
             .cluster

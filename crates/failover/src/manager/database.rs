@@ -3,7 +3,7 @@
 use std::mem::discriminant;
 use std::time::Duration;
 
-use quorate_types::{DataId, FencingToken, NodeHealth, Time};
+use quorate_types::{DataId, DataPosition, FencingToken, NodeHealth, Time};
 
 use crate::driver::{Observation, Order, Outage, Role};
 use crate::stored::Stored;
@@ -22,6 +22,10 @@ pub(super) struct Database {
     outage: Option<Outage>,
     /// When the last finished order was given.
     checked_at: Time,
+    /// When its process was last seen to use a processor.
+    worked_at: Option<Time>,
+    /// The last position that this process has seen it at.
+    reached: Option<DataPosition>,
 }
 
 /// The driver's state, with its last order and when that was given.
@@ -39,6 +43,8 @@ struct Seen {
     observation: Observation,
     ordered_at: Time,
     answered_at: Time,
+    /// Since when it has rejected writes.
+    refusing_since: Option<Time>,
 }
 
 impl Database {
@@ -101,7 +107,9 @@ impl Database {
                     stored.note_saved(tail.range);
                 }
                 self.outage = None;
+                let since = self.seen.as_ref().and_then(|seen| seen.refusing_since);
                 self.seen = Some(Seen {
+                    refusing_since: observation.refusal.as_ref().map(|_| since.unwrap_or(now)),
                     observation,
                     ordered_at,
                     answered_at: now,
@@ -112,15 +120,37 @@ impl Database {
         (self.driver, self.checked_at) = (Driver::Idle(order, ordered_at), ordered_at);
     }
 
-    /// Records the last observation in the agent's file. Another copy gets `new_id`.
-    pub(super) fn record_in(&mut self, stored: &mut Stored, new_id: DataId) {
-        let Some(seen) = &self.seen else {
-            return;
+    /// Records the last observation in the agent's file. Another copy gets `new_id`. Returns whether
+    /// the database has restarted.
+    pub(super) fn record_in(&mut self, stored: &mut Stored, new_id: DataId) -> bool {
+        let Some(Seen { observation, .. }) = &self.seen else {
+            return false;
         };
         if !std::mem::replace(&mut self.is_age_checked, true) {
-            stored.check_age(&seen.observation);
+            stored.check_age(observation);
         }
-        stored.observe(&seen.observation, || new_id);
+        let has_restarted = stored.is_new_run(observation);
+        if let Some(reached) = self.reached.filter(|_| has_restarted) {
+            stored.keep_vote(observation, reached);
+        }
+        stored.observe(observation, || new_id);
+        self.reached = stored.exact_position(&observation.log);
+        has_restarted
+    }
+
+    pub(super) fn note_work(&mut self, now: Time) {
+        self.worked_at = Some(now);
+    }
+
+    /// Whether its process runs, as during a slow command. One that is stopped or stuck does not.
+    pub(super) fn is_working(&self, now: Time) -> bool {
+        !self.is_dead() && self.worked_at.is_some_and(|at| now < at + self.ttl / 2)
+    }
+
+    /// Whether it has rejected writes for a TTL.
+    pub(super) fn keeps_refusing(&self, now: Time) -> bool {
+        let since = self.seen.as_ref().and_then(|seen| seen.refusing_since);
+        since.is_some_and(|since| now >= since + self.ttl)
     }
 
     pub(super) fn followed(&self) -> FencingToken {
@@ -154,13 +184,9 @@ impl Database {
         Some(&self.seen.as_ref()?.observation)
     }
 
-    /// The last known state of a database that may live, even if it rejects commands.
+    /// The last known state of a database that may live.
     pub(super) fn last_alive(&self) -> Option<&Observation> {
-        match &self.outage {
-            Some(Outage::Stopped(_)) => None,
-            Some(Outage::Refusing { seen, .. }) => Some(seen),
-            Some(Outage::Unknown(_)) | None => self.last(),
-        }
+        self.last().filter(|_| !self.is_dead())
     }
 
     /// The last observation, unless the database has failed since.
@@ -195,9 +221,7 @@ impl Database {
     pub(super) fn failure(&self) -> String {
         match &self.outage {
             Some(Outage::Stopped(why)) => why.clone(),
-            Some(Outage::Unknown(why) | Outage::Refusing { why, .. })
-                if why != NodeHealth::DATABASE_SILENT =>
-            {
+            Some(Outage::Unknown(why)) if why != NodeHealth::DATABASE_SILENT => {
                 format!("{}{why}", NodeHealth::DATABASE_FAILS)
             }
             _ => NodeHealth::DATABASE_SILENT.into(),

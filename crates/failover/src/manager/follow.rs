@@ -12,7 +12,7 @@ use crate::status::{Promise, Question, Status};
 /// How long a copy of an unknown history waits for a peer to explain it, before it gives up its
 /// vote.
 const LINEAGE_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a replica waits for the answer of a former primary that has more data.
+/// How long a replica waits for the answer of a former primary that lacks none of its data.
 pub(super) const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a lagging replica delays its poll answer, so that fresher ones answer first.
 const ANSWER_TIME: Duration = Duration::from_millis(150);
@@ -172,11 +172,11 @@ impl Manager {
     /// The first answers that suffice decide a poll, so copies with more data should give them.
     fn answer_delay(&self, now: Time, own: DataPosition) -> Duration {
         let needs_all_replicas = self.session.set().is_none_or(|set| set.acks <= 1);
-        let is_ahead = |peer: &&Status| peer.position > Some(own);
-        let ahead = || self.peers.fresh(now).filter(is_ahead);
-        if ahead().any(|peer| peer.is_rejoining) {
+        let is_ahead = |peer: &Status| peer.position > Some(own);
+        let is_awaited = |peer: &Status| peer.is_rejoining && peer.position >= Some(own);
+        if self.peers.fresh(now).any(is_awaited) {
             REJOIN_TIMEOUT
-        } else if !needs_all_replicas && ahead().next().is_some() {
+        } else if !needs_all_replicas && self.peers.fresh(now).any(is_ahead) {
             ANSWER_TIME
         } else {
             Duration::ZERO
@@ -218,6 +218,7 @@ impl Manager {
             }
             return;
         };
+        let is_trusted = self.stored.trusts_position(&seen.log);
         let data = self.stored.data().expect("the database was observed");
         // The servers take an answer only for the copy that stands.
         let assignment = self.session.assignment();
@@ -228,7 +229,7 @@ impl Manager {
         let tenure = self.session.end_poll(token).expect("it is open").tenure;
         (self.stored.promise, self.promised_until) = (None, Time::ZERO);
         let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
-        answer.detects_loss = true;
+        answer.detects_loss = is_trusted;
         let report = ReplicaReport::Answer { tenure, answer };
         self.outputs.push(Output::Report(report));
     }

@@ -246,20 +246,35 @@ impl Manager {
         self.polled(now) > token && self.peers.fresh(now).any(needs_servers)
     }
 
-    /// A database that is down may come back, so it keeps its tenure while no poll could succeed.
+    /// Whether a database that rejects writes is to be passed over. If too few others are healthy,
+    /// as when all disks are full, it goes on serving reads.
+    pub(super) fn makes_way(&self, now: Time) -> bool {
+        let is_healthy = |peer: &&Status| peer.problem.is_none() && !peer.is_cut_off;
+        let healthy = self.peers.fresh(now).filter(is_healthy).count();
+        self.database.keeps_refusing(now)
+            && !self.options.is_paused
+            && (self.answers_needed).is_some_and(|needed| healthy >= needed.max(1))
+    }
+
+    /// A database that is down may come back, so it keeps its tenure while no poll could succeed,
+    /// and for a while if it is only busy.
     fn must_be_replaced(&self, now: Time) -> bool {
-        if !self.database.is_down(now) || self.options.is_paused {
+        let makes_way = self.makes_way(now);
+        if !self.database.is_down(now) && !makes_way || self.options.is_paused {
             return false;
         }
         let Some(lead) = self.tenure.lead() else {
             return true;
         };
         let lease = self.session.lease(lead.token());
-        lead.downtime().is_some_and(|down| {
+        let is_lost = lead.downtime().is_some_and(|down| {
             let has_heard = self.session.has_contact_since(down.since) || lease > down.lease;
             let is_hopeless = self.database.is_dead() || now >= down.since + STALL_TIMEOUT;
-            now < lease && has_heard && (is_hopeless || self.may_have_successor(now))
-        })
+            let is_busy =
+                self.database.is_working(now) && now < down.since + self.settings.busy_timeout;
+            has_heard && !is_busy && (is_hopeless || self.may_have_successor(now))
+        });
+        now < lease && (makes_way || is_lost)
     }
 
     /// False if too many members have said that they could not answer a poll.

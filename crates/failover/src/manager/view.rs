@@ -1,6 +1,6 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::{DataPosition, NodeName, ReplicaSet, Time};
+use quorate_types::{DataPosition, NodeHealth, NodeName, ReplicaSet, Time};
 
 use super::Manager;
 use crate::driver::{Log, Role};
@@ -31,11 +31,12 @@ impl Manager {
             attached: last.map_or(0, |seen| seen.attached),
             has_fence: last.is_some_and(|seen| seen.has_fence),
             problem: self.problem(now),
+            warning: None,
         }
     }
 
     /// Identifies the database's process. Another driver's `run` need not be unique.
-    fn server_id(&self) -> Option<&String> {
+    pub(super) fn server_id(&self) -> Option<&String> {
         let seen = self.database.last()?;
         matches!(seen.log, Log::History { .. }).then_some(&seen.run)
     }
@@ -52,6 +53,9 @@ impl Manager {
         let Some(seen) = self.database.current(now) else {
             return Some(self.database.failure());
         };
+        if let Some(why) = &seen.refusal {
+            return Some(format!("{}{why}", NodeHealth::DATABASE_FAILS));
+        }
         if let Some(twin) = self.twin(now) {
             return Some(format!(
                 "{twin} manages the same database; correct the address in one agent's file"

@@ -3,7 +3,7 @@
 use quorate_types::{DataPosition, FencingToken, TailRange};
 use serde::{Deserialize, Serialize};
 
-use super::Stored;
+use super::{Fork, Stored};
 use crate::driver::{Log, Observation, Role, Tail};
 
 /// A copy's log from before its tail was read. Redis serves its backlog only as a primary, and that
@@ -20,10 +20,26 @@ pub(super) struct Pin {
 impl Stored {
     /// The last position of each tenure in the history that ends at `end`, the oldest first.
     pub(crate) fn history(&self, end: DataPosition) -> Vec<DataPosition> {
+        self.history_by(end, |fork| fork.base)
+    }
+
+    /// Whether a tenure began with all writes up to `own`. That holds across restarts too, unlike
+    /// the offsets of a stream.
+    fn contains(&self, token: FencingToken, own: DataPosition) -> bool {
+        let history = |end| self.history_by(end, |fork| fork.base.or(fork.loaded));
+        let theirs = history(DataPosition { token, offset: 0 });
+        DataPosition::last_common(&history(own), &theirs) >= Some(own)
+    }
+
+    fn history_by(
+        &self,
+        end: DataPosition,
+        base_of: impl Fn(&Fork) -> Option<DataPosition>,
+    ) -> Vec<DataPosition> {
         let base = |later: &DataPosition| {
             let mut forks = self.lineages.iter().map(|lineage| &lineage.fork);
             let fork = forks.find(|fork| fork.token == later.token)?;
-            fork.base.filter(|base| base.token < later.token)
+            base_of(fork).filter(|base| base.token < later.token)
         };
         let mut history: Vec<_> = std::iter::successors(Some(end), base).collect();
         history.reverse();
@@ -41,7 +57,8 @@ impl Stored {
         let fork = DataPosition::last_common(&tenures, &theirs);
         let has_led = copy.fork.is_some() || own.is_some_and(|it| it.token == self.led);
         let has_gap = fork.is_some_and(|it| has_led && self.may_have_gap(log, it));
-        let last = self.led.max(self.joined);
+        let loaded = self.loaded_rank(log).unwrap_or_default();
+        let last = self.led.max(self.joined).max(loaded.token);
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
             (None, Log::History { is_empty: true, .. }) => false,
@@ -52,10 +69,12 @@ impl Stored {
             {
                 false
             }
-            // Nothing can be compared, as after a restart from an append-only file. So save the
+            // No stream can be compared, as after a restart from an append-only file. So save the
             // copy, unless it has never joined the set, or is known to be contained.
             (None, _) => {
-                FencingToken::ZERO < last && last < token && !self.is_cold_start(last, &theirs)
+                let end = own.filter(|_| !has_led).or(self.loaded_end(log));
+                let is_contained = end.is_some_and(|end| self.contains(token, end));
+                FencingToken::ZERO < last && last < token && !is_contained
             }
         };
         let end = own.unwrap_or(DataPosition {
@@ -80,16 +99,6 @@ impl Stored {
             has_gap,
             only_database: database.filter(|_| copy.databases.len() == 1),
         })
-    }
-
-    /// Whether this replica of tenure `last` has restarted, and the leader's history begins with
-    /// the file of that tenure's primary. Otherwise a cold start would make every replica save a
-    /// snapshot, and none might have room for it.
-    fn is_cold_start(&self, last: FencingToken, theirs: &[DataPosition]) -> bool {
-        let has_restarted = self.copy.as_ref().is_some_and(|it| it.origin.is_some());
-        let first = theirs.first().map(|it| it.token);
-        let mut forks = self.lineages.iter().map(|it| &it.fork);
-        has_restarted && forks.any(|it| Some(it.token) == first && it.restart_of == Some(last))
     }
 
     /// Whether this former primary has been without a backlog since a fork. Its writes of that time

@@ -43,6 +43,8 @@ pub(super) struct Agent {
     order: Option<(u64, Order)>,
     /// The run that the driver is connected to.
     run: u64,
+    /// The history and the number of writes at the driver's last look.
+    pub(super) last_seen: Option<(u64, usize)>,
 }
 
 impl World {
@@ -54,6 +56,8 @@ impl World {
             node: host.name.clone(),
             port: at.to_string(),
             ttl: Duration::from_millis(TTL_MS),
+            busy_timeout: Duration::from_millis(2 * TTL_MS),
+            boot_id: Some(host.boot.to_string()),
             interval: Duration::from_millis(30),
             seed: life,
         };
@@ -67,6 +71,7 @@ impl World {
             has_answer: false,
             order: None,
             run: 0,
+            last_seen: None,
         });
     }
 
@@ -165,6 +170,10 @@ impl World {
             host.redis.run,
             host.redis.run > 0 && !host.redis.runs(now_ms),
         );
+        // Half of the databases that stall are only busy.
+        if is_frozen && host.redis.stopped_until_ms.is_multiple_of(2) {
+            self.agent(at).manager.on_work(now);
+        }
         let Some((_, order)) = self
             .agent(at)
             .order
@@ -177,6 +186,9 @@ impl World {
             known if known == run => Ok(self.carry_out(at, &order)),
             _ => Ok(self.carry_out(at, &Order::Observe)),
         };
+        let redis = &self.hosts[at].redis;
+        let seen = (redis.history, redis.writes.len());
+        self.agent(at).last_seen = Some(seen);
         self.agent(at).manager.on_result(now, result);
     }
 
@@ -280,6 +292,7 @@ impl World {
         };
         let (now_ms, agent) = (self.now_ms, self.agent(at));
         agent.asked_ms = 0;
+        agent.manager.on_opened(key);
         agent.session = Some(Session {
             key,
             down: VecDeque::new(),
@@ -326,11 +339,20 @@ impl World {
         let (state, is_due) = (self.cluster.state(), now_ms >= agent.asked_ms + TTL_MS / 4);
         let Some(session) = &mut agent.session else {
             let is_free = (state.node(&host.name)).is_none_or(|node| node.session.is_none());
+            let abandoned = agent.manager.abandoned_session();
+            let abandoned = abandoned.filter(|key| state.session(key.id).is_some());
             if is_due {
                 agent.asked_ms = now_ms;
                 self.cluster.read(client);
             }
-            if agent.manager.wants_session(now) && is_free && self.cluster.is_idle(client) {
+            if !agent.manager.wants_session(now) || !self.cluster.is_idle(client) {
+                return;
+            }
+            if let Some(session) = abandoned {
+                self.cluster
+                    .propose(client, Command::CloseSession { session });
+                self.count("sessions closed by a restarted agent");
+            } else if is_free {
                 self.open_session(at);
             }
             return;

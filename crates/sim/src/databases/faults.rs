@@ -1,10 +1,8 @@
 //! Faults and operators' orders. Each fault ends by itself.
 
 use quorate_coord::Command;
-use quorate_failover::Stored;
 use quorate_types::{NodeName, ShardOrder, TransferMode};
 
-use super::redis::Redis;
 use super::servers::{set, shard, spec};
 use super::{Client, FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
 
@@ -70,6 +68,8 @@ impl World {
             }
             Weather::ServersAway => 0,
             Weather::Switches => 1,
+            Weather::Recovering if self.random.u8(..12) == 0 => 19,
+            _ if self.random.u8(..20) == 0 => 20,
             _ => self.random.u8(..17),
         };
         self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
@@ -91,7 +91,9 @@ impl World {
             16 => self.resize_behind_a_cut(at, until_ms),
             17 => self.leave_one_with_the_servers(at),
             18 => self.stall_without_successors(),
-            _ if self.weather == Weather::Ruinous || self.is_whole() && self.has_all_votes() => {
+            19 => self.cut_power(until_ms),
+            20 => self.crash_synced_primary(until_ms),
+            _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
             _ => {}
@@ -228,7 +230,7 @@ impl World {
             first,
             ShardOrder::Change {
                 set: set(),
-                spec: spec(replicas),
+                spec: spec(replicas, self.weather),
             },
         ] {
             self.cluster
@@ -245,34 +247,5 @@ impl World {
         if let Some(agent) = host.agent.as_mut().filter(|_| which != 1) {
             agent.frozen_until_ms = agent.frozen_until_ms.max(until_ms);
         }
-    }
-
-    /// Redis restarts: empty, from an older RDB file, or from an append-only file. Or the agent
-    /// loses its own file.
-    fn lose_data(&mut self, at: usize, until_ms: u64) {
-        self.count("databases that lose data");
-        self.merges.has_damage = true;
-        self.intact_primary.take_if(|it| *it == at);
-        let (old, kind) = (self.hosts[at].redis.clone(), self.random.u8(..4));
-        // A file with this history is no older than the history.
-        let oldest = old.parent.1.min(old.writes.len());
-        let writes = old.writes[..self.random.usize(oldest..=old.writes.len())].to_vec();
-        let empty = Redis {
-            stopped_until_ms: until_ms,
-            ..Redis::default()
-        };
-        self.hosts[at].redis = match kind {
-            0 if !old.is_flushed => Redis {
-                history: old.history,
-                writes,
-                ..empty
-            },
-            1 => Redis { writes, ..empty },
-            2 => {
-                self.hosts[at].stored = Stored::default();
-                return self.restart_agent(at, until_ms);
-            }
-            _ => empty,
-        };
     }
 }

@@ -20,6 +20,8 @@ pub(super) struct Merges {
     origins: BTreeMap<u64, (DataPosition, u64)>,
     /// The writes in tails and snapshots.
     saved: BTreeSet<u64>,
+    /// The clients' writes whose merges were lost with all their copies.
+    lost: BTreeSet<u64>,
     /// Whether a host has lost data or its agent's file. Its position may then be unknown.
     pub(super) has_damage: bool,
 }
@@ -53,6 +55,12 @@ fn meaning(id: u64) -> (u64, i64) {
 impl Merges {
     fn original(&self, id: u64) -> u64 {
         self.origins.get(&id).map_or(id, |it| it.1)
+    }
+
+    /// Notes the writes that the set's copies still have.
+    pub(super) fn note_kept(&mut self, kept: &BTreeSet<u64>) {
+        let lost = self.origins.iter().filter(|(id, _)| !kept.contains(id));
+        self.lost.extend(lost.map(|(_, (_, original))| *original));
     }
 }
 
@@ -275,7 +283,7 @@ impl World {
         let mut claimed = listed.filter(|((_, id), it)| {
             it.outcome != Outcome::Held && !self.merges.origins.contains_key(id)
         });
-        match claimed.find(|((_, id), _)| !applied.contains(id)) {
+        match claimed.find(|((_, id), _)| !applied.contains(id) && !self.merges.lost.contains(id)) {
             Some(((_, id), it)) => self.violation(
                 "outcomes_are_true",
                 format!("write {id} is missing, but {it:?}"),

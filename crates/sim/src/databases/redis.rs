@@ -1,6 +1,6 @@
 //! A model of Redis' replication, with the fence loaded. A write takes one place of the offset.
 
-use quorate_failover::{Log, Observation, Order, Role};
+use quorate_failover::{Loaded, Log, Observation, Order, Role};
 use quorate_types::Time;
 
 use super::{Weather, World};
@@ -29,6 +29,10 @@ pub(super) struct Redis {
     /// The history before its promotion, and where that ended.
     pub(super) parent: (u64, usize),
     pub(super) writes: Vec<u64>,
+    /// The history that its files name, and how many writes they have at least.
+    pub(super) files: (u64, usize),
+    /// The marker of the append-only file that it has restarted from.
+    pub(super) loaded: Option<Loaded>,
     /// A full sync has dropped its data, but not yet its history.
     pub(super) is_flushed: bool,
     pub(super) deadline: Time,
@@ -127,7 +131,9 @@ impl World {
         }
         if !is_partial {
             own.writes = source.writes;
+            own.files.1 = own.writes.len();
         }
+        (own.files.0, own.loaded) = (source.history, None);
         (own.history, own.is_flushed) = (source.history, false);
         own.mode = Mode::Replica {
             of,
@@ -186,6 +192,10 @@ impl World {
                 (redis.parent, redis.history) = ((redis.history, redis.writes.len()), id);
                 (redis.mode, redis.deadline) = (Mode::Primary, *until);
                 (redis.is_paused, redis.is_flushed, redis.is_stray) = (false, false, false);
+                redis.files = (id, redis.writes.len());
+                if redis.loaded.take().is_some_and(|loaded| loaded.is_synced) {
+                    self.count("synced primaries that lead again");
+                }
                 self.count("promotions");
             }
             (Order::Lead { until, .. } | Order::Quiesce { until }, Mode::Primary) => {
@@ -215,12 +225,15 @@ impl World {
                 offset: (!redis.is_flushed).then_some(redis.writes.len() as u64),
                 is_append_only: true,
                 has_backlog: true,
+                loaded: redis.loaded.clone(),
                 is_empty: redis.writes.is_empty(),
             },
             attached,
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            has_files: false,
+            refusal: None,
         }
     }
 }

@@ -128,6 +128,8 @@ impl World {
         };
         let kept = self.hosts.iter().filter(counts);
         let kept = kept.flat_map(|host| host.redis.writes.iter().copied());
-        self.confirmed = &self.confirmed & &kept.collect();
+        let kept = kept.collect();
+        self.confirmed = &self.confirmed & &kept;
+        self.merges.note_kept(&kept);
     }
 }

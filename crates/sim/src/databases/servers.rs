@@ -1,10 +1,12 @@
 //! The set at the servers, and what the hosts get from their commits and answers.
 
-use quorate_coord::{Command, Event, Reply, State};
-use quorate_types::{ElectionPolicy, GroupName, NodeName, Phase, Report, ShardSpec};
+use quorate_coord::{Command, Criterion, Event, Reply, State};
+use quorate_types::{
+    ElectionPolicy, GroupName, NodeName, Phase, RECOVERY_LABEL, Report, ShardSpec,
+};
 
 use super::agent::Directive;
-use super::{Client, HOSTS, World};
+use super::{Client, HOSTS, Weather, World};
 use crate::checkers::Verdict;
 use crate::cluster::{Committed, Notice};
 
@@ -17,7 +19,7 @@ pub(super) fn shard() -> GroupName {
 }
 
 /// A set for `WAIT 1`.
-pub(super) fn spec(replicas: u32) -> ShardSpec {
+pub(super) fn spec(replicas: u32, weather: Weather) -> ShardSpec {
     let mut spec = ShardSpec {
         replicas,
         ..ShardSpec::default()
@@ -29,6 +31,9 @@ pub(super) fn spec(replicas: u32) -> ShardSpec {
         spec.group.prepare_deadline_ms,
         spec.group.handover_deadline_ms,
     ) = (2_000, 3_000);
+    if weather == Weather::Recovering {
+        spec.group.prefer = vec![(RECOVERY_LABEL.into(), "true".into())];
+    }
     spec
 }
 
@@ -44,7 +49,7 @@ impl World {
         let create = Command::CreateShards {
             set: set(),
             count: 1,
-            spec: spec(3),
+            spec: spec(3, self.weather),
         };
         self.cluster.found(Client::Operator, None, [create])?;
         for at in 0..HOSTS {
@@ -128,6 +133,9 @@ impl World {
                     tenure,
                     ..
                 } => {
+                    if tenure.won_by == Some(Criterion::Recovery) {
+                        self.count("recoveries");
+                    }
                     let elected = tenure.node.as_ref();
                     (self.intact_primary)
                         .take_if(|at| elected.is_some_and(|node| *node != self.hosts[*at].name));

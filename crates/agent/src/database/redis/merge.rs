@@ -70,7 +70,9 @@ fn failure(cause: Cause, why: &str) -> io::Error {
             "the primary lacks a command for scripts or transactions; is one renamed?".into()
         }
         Cause::UnknownDatabase => "the primary lacks a database of the tail".into(),
-        Cause::MasterDown | Cause::Other => return io::Error::other(format!("the primary: {why}")),
+        Cause::Login | Cause::MasterDown | Cause::Other => {
+            return io::Error::other(format!("the primary: {why}"));
+        }
     };
     io::Error::new(io::ErrorKind::InvalidInput, why)
 }

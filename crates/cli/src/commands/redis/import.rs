@@ -43,6 +43,8 @@ struct Monitored {
 struct SentinelFile {
     options: BTreeMap<String, String>,
     sets: BTreeMap<String, Monitored>,
+    /// The ports of the other Sentinels.
+    others: BTreeSet<String>,
     unsupported: BTreeSet<String>,
     /// Whether an ACL rule gives the default user a password.
     has_password: bool,
@@ -108,11 +110,17 @@ impl SentinelFile {
             ("user", ["default", rules @ ..]) => {
                 self.has_password |= rules.iter().any(|it| it.starts_with(['#', '>']));
             }
-            _ if UNSUPPORTED.contains(&name) => drop(self.unsupported.insert(name.into())),
             ("monitor", [set, host, port, _]) => self.set(set).primary = join_address(host, port),
             ("known-replica" | "known-slave", [set, host, port]) => {
                 self.set(set).replicas.insert(join_address(host, port));
             }
+            ("known-sentinel", [_, host, port, ..]) => {
+                self.others.insert(join_address(host, port));
+            }
+            ("rename-command", [set, old, new]) if old.eq_ignore_ascii_case("config") => {
+                self.set(set).options.insert(name.into(), (*new).into());
+            }
+            _ if UNSUPPORTED.contains(&name) => drop(self.unsupported.insert(name.into())),
             ("auth-pass" | "auth-user" | "down-after-milliseconds", [set, value]) => {
                 self.set(set).options.insert(name.into(), (*value).into());
             }
@@ -165,6 +173,9 @@ impl SentinelFile {
             ("announce", Some(&announce)),
             ("password", self.option("requirepass")),
         ]);
+        if !self.others.is_empty() {
+            sentinel.insert("others".into(), Vec::from_iter(self.others.clone()).into());
+        }
         if self.option("tls-port").is_some() {
             sentinel.insert("tls".into(), self.tls().into());
             let is_required = self.option("tls-auth-clients").is_none_or(|it| it == "yes");
@@ -179,6 +190,7 @@ impl SentinelFile {
             ("address", Some(address)),
             ("user", option("auth-user")),
             ("password", option("auth-pass")),
+            ("config_command", option("rename-command")),
         ]);
         if self.option("tls-replication") == Some("yes") {
             redis.insert("tls".into(), self.tls().into());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::future::join_all;
 use quorate_agent::database::{PAUSED_LABEL, setting};
 use quorate_client::api::AgentDetail;
-use quorate_client::{DataPosition, NodeName, ReplicaStatus};
+use quorate_client::{DataPosition, NodeName, RECOVERY_LABEL, ReplicaStatus};
 use quorate_failover::Status;
 use serde::Serialize;
 
@@ -39,6 +39,8 @@ struct Report {
     /// No failover loses a write that so many replicas have confirmed.
     wait_replicas: u32,
     is_paused: bool,
+    /// Whether it elects the newest data by itself once all have answered.
+    recovers: bool,
     warnings: Vec<String>,
 }
 
@@ -80,7 +82,7 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
             "no primary has answered, but a replica follows one; it may take writes out of the servers' reach".into(),
         ),
         None => warnings.push(format!(
-            "no primary has answered; see `quorate why {}`, and after a cold start `quorate accept-loss {}`",
+            "no primary has answered; see `quorate why {}`, and if instances are lost for good `quorate accept-loss {}`",
             set.shard, set.name
         )),
         Some(primary) if primary.attached as usize > followers => warnings.push(
@@ -118,6 +120,8 @@ impl StatusArgs {
             .cloned();
         let end = primary.as_ref().and_then(|it| it.position);
         let agents = set.agents(&client).await?;
+        let of_agent = |it: &Status| Some(format!("{}: {}", it.node, it.warning.as_ref()?));
+        let of_agents = Vec::from_iter(answers.iter().flatten().filter_map(of_agent));
         let rows = nodes
             .into_iter()
             .zip(answers)
@@ -129,9 +133,14 @@ impl StatusArgs {
             });
         let replicas: Vec<_> = rows.collect();
         let report = Report {
-            warnings: warnings(&set, &replicas, primary.as_ref(), spec.replicas),
+            warnings: [
+                of_agents,
+                warnings(&set, &replicas, primary.as_ref(), spec.replicas),
+            ]
+            .concat(),
             replicas,
             wait_replicas: spec.acks(),
+            recovers: setting(&group.group.spec, RECOVERY_LABEL).is_some(),
             is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
         };
         context.print(&report, |report| print(&set, report))?;
@@ -155,6 +164,12 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
         "no failover loses a write that `WAIT {}` has confirmed",
         report.wait_replicas
     ))?;
+    if !report.recovers {
+        output::line(format!(
+            "after a power cut it waits for a person; `quorate redis recovery {} automatic` changes that",
+            set.name
+        ))?;
+    }
     if report.is_paused {
         output::line(format!(
             "paused: a primary that fails is not replaced; `quorate redis resume {}` ends that",

@@ -6,11 +6,13 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use super::lab::{Lab, Manager, NODES, Part, Programs};
-use super::witness::{Findings, Witness};
+use super::lab::{Files, Lab, Manager, NODES, Part, Programs};
+use super::witness::{Findings, Witness, open};
 
 /// So many accepted writes show that the writer is served.
 const WRITES: usize = 50;
+const SLOW_SCRIPT: &str = "local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end \
+    redis.call('SET', 'script', 1) local start = now() while now() < start + 3 do end";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Event {
@@ -21,6 +23,9 @@ pub(super) enum Event {
     Switch,
     RestartedEmpty,
     ServersDown,
+    PowerCut,
+    AgentRestarted,
+    SlowScript,
 }
 
 pub(super) async fn until_served(
@@ -45,6 +50,9 @@ impl Event {
             Self::Switch => "planned switch",
             Self::RestartedEmpty => "primary restarts empty",
             Self::ServersDown => "all servers or Sentinels down for 60 s",
+            Self::PowerCut => "power cut, with synced files",
+            Self::AgentRestarted => "primary's agent or Sentinel restarted",
+            Self::SlowScript => "slow script of 3 s",
         }
     }
 
@@ -54,7 +62,11 @@ impl Event {
         directory: &Path,
         manager: Manager,
     ) -> anyhow::Result<Findings> {
-        let mut lab = Lab::start(programs, directory, manager).await?;
+        let files = match self {
+            Self::PowerCut => Files::Synced,
+            _ => Files::None,
+        };
+        let mut lab = Lab::start(programs, directory, manager, files).await?;
         let (old, mut witness) = (lab.settle().await?, Witness::start(&lab.nodes));
         until_served(&mut lab, &witness, WRITES).await?;
         let since = Instant::now();
@@ -89,6 +101,20 @@ impl Event {
             Self::ServersDown => {
                 (0..NODES).for_each(|at| lab.kill_server(at));
                 Some(60)
+            }
+            Self::PowerCut => {
+                lab.cut_power();
+                Some(0)
+            }
+            Self::AgentRestarted => {
+                lab.kill(old, Part::Manager);
+                Some(0)
+            }
+            Self::SlowScript => {
+                let mut client = open(lab.nodes[old].redis.direct).await?;
+                // A failover may close the connection.
+                drop(client.call(&["EVAL", SLOW_SCRIPT, "0"]).await);
+                Some(0)
             }
         };
         if let Some(seconds) = lasts_s {

@@ -50,6 +50,14 @@ impl Manager {
     }
 }
 
+/// What Redis restarts from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Files {
+    None,
+    /// An append-only file that has each write before it is confirmed.
+    Synced,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     Redis,
@@ -93,6 +101,7 @@ impl Lab {
         programs: &Programs,
         directory: &Path,
         manager: Manager,
+        files: Files,
     ) -> anyhow::Result<Self> {
         fs::create_dir_all(directory)?;
         let reserved = free_ports(2 * NODES)?;
@@ -119,7 +128,7 @@ impl Lab {
             lab.nodes.push(Node { redis, sentinel });
         }
         for at in 0..NODES {
-            lab.write_files(at, &programs.module)?;
+            lab.write_files(at, &programs.module, files)?;
             lab.run(at, Part::Redis)?;
         }
         match manager {
@@ -169,7 +178,7 @@ impl Lab {
         self.directory.join(format!("n{at}"))
     }
 
-    fn write_files(&self, at: usize, module: &Path) -> anyhow::Result<()> {
+    fn write_files(&self, at: usize, module: &Path, files: Files) -> anyhow::Result<()> {
         let (Node { redis, sentinel }, first) = (self.nodes[at], self.nodes[0].redis.public);
         let mut server = format!(
             "bind 127.0.0.1\nport {}\nreplica-announce-port {}\nsave \"\"\nrepl-diskless-sync-delay 0\nrepl-backlog-size 64mb\n",
@@ -179,6 +188,9 @@ impl Lab {
             Manager::Quorate => server += &format!("loadmodule {module:?}\n"),
             _ if at > 0 => server += &format!("replicaof 127.0.0.1 {first}\n"),
             _ => {}
+        }
+        if files == Files::Synced {
+            server += "appendonly yes\nappendfsync always\n";
         }
         if self.manager == Manager::SafestSentinel {
             server += "min-replicas-to-write 1\nmin-replicas-max-lag 1\n";
@@ -203,7 +215,7 @@ impl Lab {
         Ok(fs::write(self.home(at).join("manager.conf"), manager)?)
     }
 
-    /// Starts a process unless it runs. Redis starts empty.
+    /// Starts a process unless it runs. Without an append-only file, Redis starts empty.
     pub(super) fn run(&mut self, at: usize, part: Part) -> anyhow::Result<()> {
         if self.children.contains_key(&(at, part)) {
             return Ok(());
@@ -269,6 +281,19 @@ impl Lab {
         match &mut self.backbone {
             Some((cluster, _)) => cluster.kill(ReplicaId(at as u64 + 1)),
             None => self.kill(at, Part::Manager),
+        }
+    }
+
+    /// Kills every process.
+    pub(super) fn cut_power(&mut self) {
+        for at in 0..NODES {
+            self.signal(at, Part::Redis, Signal::KILL);
+            self.signal(at, Part::Manager, Signal::KILL);
+        }
+        for at in 0..NODES {
+            self.kill(at, Part::Redis);
+            self.kill(at, Part::Manager);
+            self.kill_server(at);
         }
     }
 

@@ -8,7 +8,7 @@ use quorate_agent::resp::{info_field, text_of};
 use rustix::process::Signal;
 
 use super::events::until_served;
-use super::lab::{Lab, Manager, NODES, Part, Programs};
+use super::lab::{Files, Lab, Manager, NODES, Part, Programs};
 use super::network::Host;
 use super::witness::{Findings, Switches, Witness, call};
 use crate::output;
@@ -18,6 +18,7 @@ enum Fault {
     KillRedis,
     RestartRedis,
     KillHost,
+    PowerCut,
     FreezeRedis,
     FreezeAgent,
     FreezeHost,
@@ -32,11 +33,11 @@ enum Fault {
 }
 
 impl Fault {
-    /// Those that lose a replica's data come first.
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::KillRedis,
         Self::RestartRedis,
         Self::KillHost,
+        Self::PowerCut,
         Self::FreezeRedis,
         Self::FreezeAgent,
         Self::FreezeHost,
@@ -49,7 +50,11 @@ impl Fault {
         Self::KillAllServers,
         Self::Switch,
     ];
-    const LOSSES: usize = 3;
+
+    fn restarts_redis(self) -> bool {
+        use Fault::{KillHost, KillRedis, PowerCut, RestartRedis};
+        matches!(self, KillRedis | RestartRedis | KillHost | PowerCut)
+    }
 
     async fn inflict(self, lab: &mut Lab, at: usize) -> anyhow::Result<()> {
         let parts: &[Part] = match self {
@@ -68,6 +73,7 @@ impl Fault {
             Self::FreezeRedis | Self::FreezeAgent | Self::FreezeHost => parts
                 .iter()
                 .for_each(|it| lab.signal(at, *it, Signal::STOP)),
+            Self::PowerCut => lab.cut_power(),
             Self::Isolate => lab.isolate(at),
             Self::CutFromNext => lab
                 .network
@@ -82,23 +88,25 @@ impl Fault {
     }
 }
 
-/// Rounds of up to three overlapping faults, of which at most one loses data.
+/// Rounds of up to three overlapping faults. With files, any of them may restart instances. Without,
+/// at most one does, and only one instance.
 pub(super) async fn faults(
     programs: &Programs,
     directory: &Path,
-    count: u32,
-    seed: u64,
+    (count, seed): (u32, u64),
+    files: Files,
 ) -> anyhow::Result<Findings> {
-    let mut lab = Lab::start(programs, directory, Manager::Quorate).await?;
+    let mut lab = Lab::start(programs, directory, Manager::Quorate, files).await?;
     let (mut witness, mut random) = (Witness::start(&lab.nodes), fastrand::Rng::with_seed(seed));
     lab.nodes.iter().for_each(|it| witness.write_beside(*it));
     let (since, mut done, mut primary) = (Instant::now(), 0, lab.settle().await?);
     while done < count {
-        let mut first_allowed = 0;
+        let mut allowed = Fault::ALL.to_vec();
+        allowed.retain(|fault| files == Files::Synced || *fault != Fault::PowerCut);
         for _ in 0..random.u32(1..=3).min(count - done) {
-            let place = random.usize(first_allowed..Fault::ALL.len());
-            if place < Fault::LOSSES {
-                first_allowed = Fault::LOSSES;
+            let fault = allowed[random.usize(..allowed.len())];
+            if files == Files::None && fault.restarts_redis() {
+                allowed.retain(|fault| !fault.restarts_redis());
             }
             let at = if random.bool() {
                 primary
@@ -107,11 +115,10 @@ pub(super) async fn faults(
             };
             done += 1;
             output::note(format!(
-                "{:7.1} s  fault {done}: {:?} n{at}; n{primary} led",
-                since.elapsed().as_secs_f64(),
-                Fault::ALL[place]
+                "{:7.1} s  fault {done}: {fault:?} n{at}; n{primary} led",
+                since.elapsed().as_secs_f64()
             ));
-            Fault::ALL[place].inflict(&mut lab, at).await?;
+            fault.inflict(&mut lab, at).await?;
             // Often in the middle of what the fault sets off, or at the end of the lease.
             let pauses_ms = [0..150, 0..1_000, 1_500..3_000];
             let pause_ms = pauses_ms[random.usize(..pauses_ms.len())].clone();
@@ -145,7 +152,7 @@ pub(super) async fn switches(
     directory: &Path,
     count: u32,
 ) -> anyhow::Result<Findings> {
-    let mut lab = Lab::start(programs, directory, Manager::Quorate).await?;
+    let mut lab = Lab::start(programs, directory, Manager::Quorate, Files::None).await?;
     let (mut primary, witness) = (lab.settle().await?, Witness::start(&lab.nodes));
     until_served(&mut lab, &witness, 5).await?;
     let (began, syncs, mut gaps) = (Instant::now(), full_syncs(&lab).await?, Vec::new());

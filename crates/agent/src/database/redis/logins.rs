@@ -1,0 +1,84 @@
+//! Tries the passwords on new connections. Open ones outlast a change of password, so a wrong one
+//! would otherwise show only in the next failover.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::in_time;
+use crate::database::Published;
+use crate::database::config::RedisConfig;
+use crate::resp::{Cause, Connection, Frame, Login, text_of};
+
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Keeps `warning` up to date.
+pub(in crate::database) async fn check_forever(
+    config: RedisConfig,
+    published: watch::Receiver<Published>,
+    warning: watch::Sender<Option<String>>,
+) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let source = source(&published.borrow());
+        // Other failures say nothing about passwords.
+        if let Ok(found) = in_time(check(&config, source)).await {
+            warning.send_replace(found);
+        }
+    }
+}
+
+/// An instance that this one replicates from, or would after a switch.
+fn source(published: &Published) -> Option<String> {
+    let others = published.view.peers.iter().filter(|it| it.role.is_some());
+    let best = others.max_by_key(|peer| peer.serving.is_some())?;
+    best.address.clone()
+}
+
+/// `None` if the login is refused.
+async fn log_in(address: &str, login: &Login) -> io::Result<Option<Connection>> {
+    let opened = async {
+        let mut connection = Connection::open(address, login).await?;
+        match connection.call(&["PING"]).await {
+            Err(error) if Cause::of(&error) == Cause::Login => Err(error),
+            _ => Ok(connection),
+        }
+    };
+    match opened.await {
+        Err(error) if Cause::of(&error) == Cause::Login => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
+async fn check(config: &RedisConfig, source: Option<String>) -> io::Result<Option<String>> {
+    let Some(mut own) = log_in(&config.address, &config.login()).await? else {
+        return Ok(Some(
+            "its Redis refuses the agent's login; correct `redis.password`, and reload the agent"
+                .into(),
+        ));
+    };
+    let Some((command, source)) = config.config_command().zip(source) else {
+        return Ok(None);
+    };
+    let mut setting = async |name| {
+        let value = match own.call(&[command, "GET", name]).await? {
+            Frame::Array(pair) => pair.get(1).map(text_of),
+            _ => None,
+        };
+        io::Result::Ok(value.filter(|value| !value.is_empty()))
+    };
+    let login = Login {
+        user: setting("masteruser").await?,
+        password: setting("masterauth").await?,
+        tls: config.login().tls,
+    };
+    let fault = if login.password.is_some() {
+        "wrong"
+    } else {
+        "missing"
+    };
+    let is_refused = log_in(&source, &login).await?.is_none();
+    Ok(is_refused
+        .then(|| format!("its `masterauth` is {fault}, so it cannot replicate from {source}")))
+}

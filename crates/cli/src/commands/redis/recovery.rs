@@ -1,0 +1,42 @@
+//! `quorate redis recovery`: whether a set that has lost its votes waits for a person.
+
+use quorate_client::RECOVERY_LABEL;
+
+use super::{Set, SetArgs};
+use crate::context::Context;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Policy {
+    /// Once all instances have answered, elect the newest data. New sets do that.
+    Automatic,
+    /// Wait for `quorate accept-loss`.
+    Manual,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct RecoveryArgs {
+    #[command(flatten)]
+    set: SetArgs,
+    /// The policy.
+    policy: Policy,
+}
+
+impl RecoveryArgs {
+    pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let (set, client) = (Set::new(&self.set.set)?, context.client()?);
+        let group = set.group(&client).await?.group;
+        let what = match self.policy {
+            Policy::Automatic => "recover by itself",
+            Policy::Manual => "wait for `quorate accept-loss`",
+        };
+        let what = format!("{what} if too few instances have kept their votes");
+        if self.set.careful.dry_run {
+            return context.say(&format!("would let `{}` {what}", set.name));
+        }
+        let is_on = self.policy == Policy::Automatic;
+        let done = set
+            .switch_label(&client, group, RECOVERY_LABEL, is_on)
+            .await?;
+        context.done(&done, &format!("`{}` will {what}", set.name))
+    }
+}

@@ -1,0 +1,129 @@
+//! A set of Redis instances comes back by itself after restarts.
+
+use std::process::Command;
+
+use crate::support::audit::recorded;
+use crate::support::redis_set::{Set, has_redis};
+use crate::support::{eventually, run};
+
+const SYNCED: &str = "appendonly yes\nappendfsync always\n";
+
+fn cut_power(set: &mut Set) {
+    (0..3).for_each(|n| set.nodes[n].agent = None);
+    (0..3).for_each(|n| set.nodes[n].redis = None);
+}
+
+fn start_all(set: &mut Set) {
+    for n in 0..3 {
+        set.start_redis(n);
+        set.spawn_agent(n);
+    }
+}
+
+fn in_home(set: &Set, n: usize, script: &str) {
+    let mut shell = Command::new("sh");
+    run(shell.args(["-c", script]).current_dir(&set.nodes[n].home)).ok();
+}
+
+/// A replica's first file is written some time after its sync.
+fn await_files(set: &Set, n: usize) {
+    eventually("no rewrite is left", || {
+        let info = set.redis(n, &["info", "persistence"]);
+        let idle = ["aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"];
+        idle.iter().all(|it| info.contains(it)).then_some(())
+    });
+}
+
+#[test]
+fn newest_append_only_file_wins_after_a_power_cut_also_if_it_was_rewritten() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with("appendonly yes\n", "");
+    recorded(&set.cluster);
+    (0..3).for_each(|n| await_files(&set, n));
+    in_home(&set, 0, "cp -r appendonlydir old");
+    (set.nodes[1].agent, set.nodes[1].redis) = (None, None);
+    set.write(0, "last");
+    set.redis(2, &["bgrewriteaof"]);
+    await_files(&set, 2);
+    cut_power(&mut set);
+    // As if the primary's disk had not got the last writes.
+    in_home(&set, 0, "rm -r appendonlydir; mv old appendonlydir");
+    start_all(&mut set);
+    assert_eq!(set.wait_well(), 2);
+    (0..3).for_each(|n| assert_eq!(set.redis(n, &["dbsize"]), "2"));
+    let status = set.cluster.run(&["status"]);
+    assert!(format!("{status:?}").contains("set db has recovered"));
+    eventually("it is in the audit log", || {
+        let items = set.cluster.run(&["audit", "all"]).ok();
+        items.contains("newest remaining data").then_some(())
+    });
+    // The winner contains the others, so none was saved.
+    let divergences = set.cluster.run(&["divergence", "list", "-o", "json"]);
+    assert_eq!(divergences.ok().trim(), "[]");
+
+    cut_power(&mut set);
+    set.configure_redis(2, "appendonly yes\n");
+    set.start_redis(2);
+    eventually("the file loads without the fence", || {
+        (set.redis(2, &["dbsize"]) == "2").then_some(())
+    });
+}
+
+#[test]
+fn cache_without_files_recovers_empty() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    cut_power(&mut set);
+    (0..3).for_each(|n| in_home(&set, n, "rm -f dump.rdb"));
+    start_all(&mut set);
+    let primary = set.wait_well();
+    assert_eq!(set.redis(primary, &["dbsize"]), "0");
+    set.write(primary, "again");
+}
+
+#[test]
+fn recovery_waits_for_an_instance_that_misses_its_files() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    eventually("the agent has noted the files", || {
+        let mut grep = Command::new("grep");
+        grep.args(["-r", "--include=*.json", "\"had_files\":true", "databases"]);
+        (run(grep.current_dir(&set.nodes[0].home)).code == 0).then_some(())
+    });
+    (1..3).for_each(|n| set.nodes[n].redis = None);
+    assert_eq!(set.redis(0, &["set", "only-here", "1"]), "OK");
+    cut_power(&mut set);
+    in_home(&set, 0, "mv appendonlydir unmounted");
+    start_all(&mut set);
+    eventually("all have answered, and nobody is elected", || {
+        let why = set.cluster.run(&["why", "db/0000"]).ok();
+        (why.matches("it answered the poll").count() == 3).then_some(())
+    });
+    set.nodes[0].redis = None;
+    in_home(&set, 0, "rm -r appendonlydir; mv unmounted appendonlydir");
+    set.start_redis(0);
+    assert_eq!(set.redis(set.wait_well(), &["get", "only-here"]), "1");
+}
+
+#[test]
+fn primary_with_synced_files_leads_again_after_a_crash_while_a_host_is_off() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    (set.nodes[2].agent, set.nodes[2].redis) = (None, None);
+    set.write(0, "last");
+    set.start_redis(0);
+    eventually("writes are back", || {
+        (set.redis(0, &["set", "again", "1"]) == "OK").then_some(())
+    });
+    eventually("the replica follows", || {
+        (set.redis(1, &["dbsize"]) == "3").then_some(())
+    });
+}

@@ -1,0 +1,166 @@
+//! A healthy Redis keeps serving, whatever happens around it.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+
+use rustix::process::Signal;
+
+use crate::support::access::fed;
+use crate::support::redis_set::{Set, has_redis, module};
+use crate::support::{eventually, run};
+
+fn await_write(set: &Set, n: usize) {
+    eventually("it takes writes", || {
+        (set.redis(n, &["set", "k", "1"]) == "OK").then_some(())
+    });
+}
+
+fn tenure(set: &Set) -> String {
+    let why = set.cluster.run(&["why", "db/0000"]).ok();
+    why.lines().next().unwrap().into()
+}
+
+#[test]
+fn crashed_agent_does_not_wait_for_its_old_session() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with("", "ttl = '10m'");
+    let before = tenure(&set);
+    set.nodes[0].agent = None;
+    set.spawn_agent(0);
+    eventually("it leads under a new token", || {
+        let now = tenure(&set);
+        (now != before && now.contains("active")).then_some(())
+    });
+    await_write(&set, set.wait_primary(usize::MAX));
+}
+
+#[test]
+fn slow_script_ends_on_its_primary_and_an_endless_one_costs_the_tenure() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started_with("", "busy_timeout = '4s'");
+    let before = tenure(&set);
+    let script = "redis.call('set', 'slow', 1) local t = redis.call('time')[1] + 4 \
+                  repeat until redis.call('time')[1] + 0 >= t return 'done'";
+    assert_eq!(set.redis(0, &["eval", script, "0"]), "done");
+    await_write(&set, 0);
+    assert_eq!(tenure(&set), before);
+    set.wait_well();
+    let mut client = TcpStream::connect(("127.0.0.1", set.nodes[0].port)).unwrap();
+    client
+        .write_all(b"EVAL \"while true do end\" 0\r\n")
+        .unwrap();
+    assert_eq!(set.redis(set.wait_primary(0), &["get", "slow"]), "1");
+}
+
+#[test]
+fn reads_go_on_while_no_instance_can_save() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    let (before, file) = (tenure(&set), |n: usize| set.nodes[n].home.join("dump.rdb"));
+    for n in [2, 1, 0] {
+        drop(std::fs::remove_file(file(n)));
+        std::fs::create_dir(file(n)).unwrap();
+        set.redis(n, &["config", "set", "save", "3600 1"]);
+        set.redis(n, &["bgsave"]);
+    }
+    eventually("all refuse writes", || {
+        let status = set.run(&["status", "db"]).out;
+        (status.matches("MISCONF").count() == 3).then_some(())
+    });
+    // Outlast the TTL, after which a healthy replica would take over.
+    std::thread::sleep(std::time::Duration::from_secs(3));
+    assert_eq!(set.wait_primary(usize::MAX), 0);
+    assert_eq!(set.redis(0, &["get", "first"]), "1");
+    assert_eq!(tenure(&set), before);
+}
+
+#[test]
+fn passwords_that_no_longer_work_are_named_and_a_reload_brings_new_ones() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    fed(
+        &mut set.cluster.quorate(&["access", "add-user", "db"]),
+        "old",
+    )
+    .ok();
+    set.cluster.run(&["access", "grant", "db", "admin"]).ok();
+    let configure = |set: &Set, password: &str| {
+        for (n, node) in set.nodes.iter().enumerate() {
+            let database = format!(
+                "redis.address = '127.0.0.1:{}'\nredis.password = '{password}'\n\
+                 [login]\nuser = 'db'\npassword = '{password}'",
+                node.port
+            );
+            set.configure_agent(n, "", &database);
+            node.agent.iter().for_each(|it| it.signal(Signal::HUP));
+        }
+    };
+    configure(&set, "old");
+    (0..3).for_each(|n| set.configure_redis(n, &(module() + "requirepass old\nmasterauth old")));
+    set.create();
+    let as_db = |set: &Set, password: &str, words: &str| {
+        let mut command = set.cluster.quorate(&["--user", "db"]);
+        run(command
+            .args(words.split(' '))
+            .env("QUORATE_PASSWORD", password))
+    };
+    as_db(&set, "old", "access enable").ok();
+    let await_status = |set: &Set, password, text: &str| {
+        eventually(text, || {
+            let status = as_db(set, password, "redis status db");
+            let is_so = match text {
+                "well" => status.code == 0,
+                text => status.out.contains(text),
+            };
+            is_so.then_some(())
+        });
+    };
+    let in_all = |set: &Set, password: &str, words: &str| {
+        let login = ["--no-auth-warning", "-a", password];
+        let words = Vec::from_iter(login.into_iter().chain(words.split(' ')));
+        (0..3).for_each(|n| drop(set.redis(n, &words)));
+    };
+    await_status(&set, "old", "well");
+    in_all(&set, "old", "config set requirepass new");
+    await_status(&set, "old", "its Redis refuses the agent's login");
+    let mut change = set.cluster.quorate(&["--user", "db", "access"]);
+    let change = change.args(["set-password", "db"]);
+    fed(change.env("QUORATE_PASSWORD", "old"), "new").ok();
+    configure(&set, "new");
+    await_status(&set, "new", "its `masterauth` is wrong");
+    in_all(&set, "new", "config set masterauth new");
+    in_all(&set, "new", "client kill type normal");
+    await_status(&set, "new", "well");
+    as_db(&set, "new", "redis switch db --timeout 30s").ok();
+}
+
+#[test]
+fn fence_works_without_config_and_a_second_load_is_harmless() {
+    for name in ["hidden", ""].into_iter().filter(|_| has_redis()) {
+        let redis = format!("rename-command CONFIG '{name}'\nenable-module-command local\n");
+        let mut set = Set::started_with(&redis, &format!("redis.config_command = '{name}'"));
+        let path = module().split('"').nth(1).unwrap().to_owned();
+        assert!(set.redis(0, &["module", "load", &path]).contains("ERR"));
+        set.write(0, "second");
+        let mut client = TcpStream::connect(("127.0.0.1", set.nodes[0].port)).unwrap();
+        set.nodes[0].agent = None;
+        let frozen = set.nodes[0].redis.as_ref().unwrap();
+        frozen.signal(Signal::STOP);
+        set.wait_primary(0);
+        client.write_all(b"SET late 1\r\n").unwrap();
+        frozen.signal(Signal::CONT);
+        eventually("it is parked", || {
+            let refusal = set.redis(0, &["set", "later", "1"]);
+            refusal.starts_with("READONLY").then_some(())
+        });
+        assert_eq!(set.redis(0, &["dbsize"]), "2");
+    }
+}

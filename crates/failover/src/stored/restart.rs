@@ -1,0 +1,185 @@
+//! What a copy is worth after its database has restarted (docs/internals/failover.md#recovery).
+
+use quorate_types::{DataPosition, FencingToken};
+
+use super::Stored;
+use crate::driver::{Loaded, Log, Observation};
+
+/// The stream has bytes that no file has, such as those of `WAIT`. So a copy that is known to have
+/// all writes ranks this much above its offset.
+const UNFILED_BYTES_MAX: u64 = 1 << 20;
+
+impl Stored {
+    /// What the file had reached from which this copy has restarted, if the agents can explain it.
+    fn loaded<'a>(&self, log: &'a Log) -> Option<(DataPosition, &'a Loaded)> {
+        let Log::History {
+            id,
+            loaded: Some(loaded),
+            ..
+        } = log
+        else {
+            return None;
+        };
+        self.copy.as_ref()?.origin.as_ref().filter(|it| *it == id)?;
+        let position = self.position_in(&loaded.history, loaded.offset)?;
+        let alone = self.alone.filter(|alone| alone.token == position.token);
+        Some((position.max(alone.unwrap_or_default()), loaded))
+    }
+
+    /// The position of a restarted copy, if its file certainly has nothing beyond that.
+    pub(super) fn loaded_end(&self, log: &Log) -> Option<DataPosition> {
+        let (position, loaded) = self.loaded(log)?;
+        loaded.is_exact.then_some(position)
+    }
+
+    /// A position up to which a restarted copy has all writes.
+    pub(super) fn loaded_rank(&self, log: &Log) -> Option<DataPosition> {
+        let (copy, Log::History { id, loaded, .. }) = (self.copy.as_ref()?, log) else {
+            return None;
+        };
+        let Some((mut position, loaded)) = self.loaded(log) else {
+            let (history, offset) = loaded.as_ref()?.before.as_ref()?;
+            let is_origin = copy.origin.as_ref() == Some(id);
+            return self.position_in(history, *offset).filter(|_| is_origin);
+        };
+        if copy.is_complete || loaded.is_synced && !loaded.is_exact {
+            position.offset = position.offset.saturating_add(UNFILED_BYTES_MAX);
+        }
+        Some(position)
+    }
+
+    /// Call it before [`observe`](Self::observe), if this agent has outlived the database, and last
+    /// saw it at `reached`. The host's cache then has all that was written to the file, and only a
+    /// file that somebody has put back ends earlier.
+    pub(crate) fn keep_vote(&mut self, seen: &Observation, reached: DataPosition) {
+        let (before, Some(data)) = (self.clone(), self.data()) else {
+            return;
+        };
+        self.replace_copy(seen, data);
+        let is_synced = self.loaded(&seen.log).is_some_and(|(_, it)| it.is_synced);
+        match is_synced && self.loaded_rank(&seen.log) >= Some(reached) {
+            true => self.copy.iter_mut().for_each(|it| it.is_complete = true),
+            false => *self = before,
+        }
+    }
+
+    /// Whether the others may go on without newer data that this node may yet find or explain.
+    pub(crate) fn trusts_position(&self, log: &Log) -> bool {
+        let is_explained = self.exact_position(log).or(self.loaded_rank(log)).is_some();
+        match log {
+            _ if is_explained => true,
+            Log::History { is_empty: true, .. } => self.copy.iter().all(|it| !it.lacks_files),
+            _ => self.joined > FencingToken::ZERO,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::{DataId, ShardId};
+
+    use super::super::tests::seen;
+    use super::*;
+    use crate::driver::Role;
+
+    const FIRST: FencingToken = FencingToken(7);
+
+    fn at(offset: u64) -> DataPosition {
+        DataPosition {
+            token: FIRST,
+            offset,
+        }
+    }
+
+    /// The primary of the history `b`, and a replica.
+    fn pair() -> [Stored; 2] {
+        let [mut primary, mut replica] = [(); 2].map(|()| Stored::default());
+        let empty = seen("1", Role::Parked, "a", 0);
+        primary.join_shard(ShardId(1));
+        primary.observe(&empty, || DataId(1));
+        primary.begin_tenure(FIRST, &empty.log);
+        primary.observe(&seen("1", Role::Primary, "b", 50), || DataId(1));
+        replica.join_shard(ShardId(1));
+        replica.learn(&primary.lineages);
+        replica.observe(&seen("1", Role::Parked, "b", 50), || DataId(2));
+        [primary, replica]
+    }
+
+    fn file(history: &str, offset: u64, is_exact: bool, is_synced: bool) -> Option<Loaded> {
+        Some(Loaded {
+            history: history.into(),
+            offset,
+            is_exact,
+            is_synced,
+            before: Some(("b".into(), 30)),
+        })
+    }
+
+    fn restarted(file: Option<Loaded>) -> Observation {
+        let mut seen = seen("2", Role::Parked, "new", 0);
+        if let Log::History {
+            loaded,
+            is_append_only,
+            ..
+        } = &mut seen.log
+        {
+            (*loaded, *is_append_only) = (file, true);
+        }
+        seen
+    }
+
+    #[test]
+    fn only_a_synced_primary_whose_file_reaches_its_last_position_keeps_its_vote() {
+        for (file, rank, is_kept) in [
+            (file("b", 50, true, true), 50 + UNFILED_BYTES_MAX, true),
+            (file("b", 40, true, true), 40, false),
+            (file("b", 60, true, false), 60, false),
+            (file("unknown", 60, true, true), 30, false),
+            (None, 1, false),
+        ] {
+            let ([mut stored, _], seen) = (pair(), restarted(file));
+            stored.keep_vote(&seen, at(50));
+            stored.observe(&seen, || DataId(9));
+            assert_eq!(stored.data() == Some(DataId(1)), is_kept, "{seen:?}");
+            assert_eq!(stored.position(&seen.log), Some(at(rank)));
+        }
+    }
+
+    #[test]
+    fn a_restarted_copy_is_saved_unless_the_winners_file_contains_it() {
+        let exact = |offset| file("b", offset, true, false);
+        for (winners, own, is_saved) in [
+            (exact(60), exact(60), false),
+            (exact(60), exact(61), true),
+            (exact(60), file("b", 55, false, false), true),
+            (exact(60), None, true),
+            (None, exact(55), true),
+        ] {
+            let ([mut leader, mut replica], winners) = (pair(), restarted(winners));
+            leader.observe(&winners, || DataId(3));
+            leader.begin_tenure(FencingToken(8), &winners.log);
+            leader.observe(&seen("2", Role::Primary, "d", 0), || DataId(3));
+            let own = restarted(own);
+            replica.observe(&own, || DataId(4));
+            replica.learn(&leader.lineages);
+            let tail = replica.unsaved_tail(&own.log, FencingToken(8));
+            assert_eq!(tail.is_some(), is_saved, "{winners:?} {own:?}");
+        }
+    }
+
+    #[test]
+    fn an_empty_copy_is_trusted_only_if_it_had_no_files() {
+        for has_files in [false, true] {
+            let [_, mut stored] = pair();
+            let mut last = seen("1", Role::Parked, "b", 60);
+            last.has_files = has_files;
+            stored.observe(&last, || DataId(2));
+            let mut empty = restarted(None);
+            if let Log::History { is_empty, .. } = &mut empty.log {
+                *is_empty = true;
+            }
+            stored.observe(&empty, || DataId(3));
+            assert_eq!(stored.trusts_position(&empty.log), !has_files);
+        }
+    }
+}
