@@ -2,7 +2,11 @@ module quorate.dev/clients/redis
 
 go 1.26.0
 
-require github.com/redis/go-redis/v9 v9.24.1
+require (
+	github.com/redis/go-redis/v9 v9.24.1
+	github.com/redis/rueidis v1.0.80
+	github.com/valkey-io/valkey-go v1.0.81
+)
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect

@@ -7,12 +7,14 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Collectors;
+import org.redisson.Redisson;
+import org.redisson.config.Config;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.JedisSentineled;
 
-/** Writes to the primary and reads from a replica for ever, through Jedis or Lettuce. */
+/** Writes to the primary and reads from a replica for ever, through Jedis, Lettuce or Redisson. */
 public final class Main {
   private static final String HOST = "127.0.0.1";
   private static final String PASSWORD = System.getenv("PASSWORD");
@@ -50,8 +52,25 @@ public final class Main {
     };
   }
 
+  private static Runnable redisson() {
+    var config = new Config();
+    var servers = config.useSentinelServers().setMasterName("db").setTimeout(500).setRetryAttempts(0);
+    servers.setPassword(PASSWORD).setSentinelPassword(PASSWORD);
+    PORTS.forEach(it -> servers.addSentinelAddress("redis://" + HOST + ":" + it));
+    var client = Redisson.create(config);
+    return () -> {
+      client.getAtomicLong("redisson").incrementAndGet();
+      client.getBucket("redisson", org.redisson.client.codec.StringCodec.INSTANCE).get();
+    };
+  }
+
   public static void main(String[] arguments) throws InterruptedException {
-    var round = arguments[0].equals("jedis") ? jedis() : lettuce();
+    var round =
+        switch (arguments[0]) {
+          case "jedis" -> jedis();
+          case "lettuce" -> lettuce();
+          default -> redisson();
+        };
     while (true) {
       try {
         round.run();
