@@ -64,7 +64,7 @@ pub async fn serve(
     }
 }
 
-/// Passes the logins of each reload on to all that was started from `first`.
+/// After each reload, gives the new logins to everything built from the `first` configuration.
 async fn reload_logins(
     client: &Client,
     first: &Config,

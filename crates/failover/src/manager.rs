@@ -118,7 +118,7 @@ pub struct Manager {
     rejoins_until: Time,
     /// The session that the last agent may have left behind, until this one has its own.
     predecessor: Option<LastSession>,
-    /// How many members must answer a poll. It outlasts the session.
+    /// How many members must answer a poll. The value is kept when the session ends.
     answers_needed: Option<usize>,
     /// When the agent was told to stop, or its tenure last began or ended after that.
     leaving_since: Option<Time>,

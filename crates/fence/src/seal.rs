@@ -90,7 +90,8 @@ fn close_clients(server: &Server, kind: &CStr) -> Option<Vec<u8>> {
     server.call(&[c"CLIENT", c"KILL", c"TYPE", kind])
 }
 
-/// Parks a server that loads the module. `None` if it could not be fenced; it is unchanged then.
+/// Parks the server when it loads this module. Returns `None`, with the server unchanged, if
+/// the server cannot be fenced.
 pub(crate) fn start(server: &Server) -> Option<()> {
     let saved = limits(server);
     HAS_CONFIG.store(saved.is_some(), Relaxed);

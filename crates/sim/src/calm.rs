@@ -159,7 +159,7 @@ impl World {
                     self.end();
                     return;
                 }
-                // A watcher may replay all revisions, one in each of its steps.
+                // A lagging watcher may have to replay every revision, so allow time for each.
                 let replay = Duration::from_millis(if told { 0 } else { 20 * quiet.revision });
                 let bound = CONVERGE_BOUND + replay;
                 if now.since(quiet.since) > bound {

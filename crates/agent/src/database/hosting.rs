@@ -78,7 +78,7 @@ impl Hosting {
     }
 }
 
-/// If the servers refuse, the session expires.
+/// Closes a dead agent's session. If the servers refuse to close it, it is left to expire.
 async fn close_abandoned(client: &Client, session: SessionKey) {
     let is_undecided = |error: Error| matches!(error.kind(), ErrorKind::Retry | ErrorKind::Unknown);
     while (client.close_abandoned_session(session).await).is_err_and(is_undecided) {

@@ -636,7 +636,8 @@ impl<'a> NodeStream<'a> {
         self.requests += 1;
         let closes = matches!(command, Command::CloseSession { .. });
         let key = match seq {
-            // The successor of a dead process does not know that one's counter.
+            // A process that closes its dead predecessor's session does not know that session's
+            // last sequence number, so it sends `u64::MAX`.
             u64::MAX if closes => RequestKey::Unkeyed,
             seq => RequestKey::Session {
                 session: self.cursor.session(),

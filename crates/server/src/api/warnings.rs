@@ -125,7 +125,8 @@ pub(super) fn of_restore(version: &Version) -> Option<Warning> {
     })
 }
 
-/// The first sets that have lately recovered by themselves, among those that the caller may see.
+/// A limited number of warnings about shard sets that recently recovered without an operator.
+/// Sets that the caller may not see are left out.
 pub(super) fn of_recoveries(
     version: &Version,
     is_visible: impl Fn(&GroupName) -> bool,
