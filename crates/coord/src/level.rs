@@ -182,6 +182,8 @@ rules! {
 
     /// A replica set with the label for it elects the newest data once all members have answered.
     SetsRecover = 4,
+    /// All loaded copies join together a replica set that is too small to acknowledge a write.
+    NewcomersJoinTogether = 4,
 }
 
 impl Rule {

@@ -164,3 +164,38 @@ fn fence_works_without_config_and_a_second_load_is_harmless() {
         assert_eq!(set.redis(0, &["dbsize"]), "2");
     }
 }
+
+#[test]
+fn replica_that_cannot_sync_keeps_no_other_out_of_a_new_set() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::prepare(3);
+    set.configure_redis(1, &(module() + "masteruser nobody\nmasterauth wrong\n"));
+    for n in 0..2 {
+        set.start_redis(n);
+        set.start_agent(n);
+    }
+    let words = [
+        "redis",
+        "create",
+        "db",
+        "--primary",
+        "n0",
+        "--timeout",
+        "1s",
+    ];
+    set.cluster
+        .run(&words)
+        .fails(1, "not all replicas have joined");
+    eventually("the faulty replica is told to follow", || {
+        let port = set.nodes[0].port.to_string();
+        set.redis(1, &["role"]).contains(&port).then_some(())
+    });
+    set.start_redis(2);
+    set.start_agent(2);
+    eventually("the other one follows", || {
+        set.redis(2, &["role"]).contains("connected").then_some(())
+    });
+    set.write(0, "confirmed");
+}

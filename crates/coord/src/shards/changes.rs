@@ -103,17 +103,45 @@ impl<'a> ShardReader<'a> {
         })
     }
 
+    fn with_copies(&self, id: GroupId, added: Vec<Member>) -> Option<SetChange> {
+        let mut members = self.shards.membership_of(id)?.set.members.clone();
+        members.retain(|old| added.iter().all(|member| member.node != old.node));
+        members.extend(added);
+        self.change_to(id, members)
+    }
+
+    fn with_all_loaded(&self, id: GroupId) -> Option<SetChange> {
+        let replicas = self.shards.by_id[&id].replicas.iter();
+        let loaded = replicas.filter_map(|replica| self.loaded_copy(id, replica));
+        self.with_copies(id, loaded.collect())
+    }
+
+    /// The change for a set that is too small to acknowledge a write. The leader confirms it once
+    /// enough newcomers have caught up, so a slow one must not be the only one in it.
+    fn founding_change(&self, id: GroupId) -> Option<SetChange> {
+        let set = &self.shards.membership_of(id)?.set;
+        let is_too_small = set.members.len() <= set.acks as usize;
+        (is_too_small && self.now.has(Rule::NewcomersJoinTogether))
+            .then(|| self.with_all_loaded(id))?
+    }
+
     fn with_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {
-        let shard = &self.shards.by_id[&id];
-        let with = |added: Vec<Member>| {
-            let mut members = self.shards.membership_of(id)?.set.members.clone();
-            members.retain(|old| added.iter().all(|member| member.node != old.node));
-            members.extend(added);
-            self.change_to(id, members)
+        let copy = self.loaded_copy(id, self.shards.by_id[&id].replica_on(node)?)?;
+        (self.founding_change(id))
+            .or_else(|| self.with_copies(id, vec![copy]))
+            .or_else(|| self.with_all_loaded(id))
+    }
+
+    /// Whether the pending change adds newcomers, and would add more if it began again.
+    pub(super) fn omits_newcomers(&self, id: GroupId) -> bool {
+        let (Some(membership), Some(SetChange::Members(all))) =
+            (self.shards.membership_of(id), self.founding_change(id))
+        else {
+            return false;
         };
-        let replicas = shard.replicas.iter();
-        let all = replicas.filter_map(|replica| self.loaded_copy(id, replica));
-        with(vec![self.loaded_copy(id, shard.replica_on(node)?)?]).or_else(|| with(all.collect()))
+        let sizes = membership.set.members.len() + 1..all.members.len();
+        matches!(&membership.change, Some((SetChange::Members(next), _))
+            if sizes.contains(&next.members.len()))
     }
 
     fn without_member(&self, id: GroupId, node: &NodeName) -> Option<SetChange> {

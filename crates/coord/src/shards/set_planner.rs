@@ -99,13 +99,14 @@ fn propose(
     draft.propose(ShardAction::Set { shard, step })
 }
 
-/// Withdraws a pending change that cannot succeed, or is overdue. Returns whether there was one.
+/// Withdraws a pending change that cannot succeed, is incomplete or is overdue. Returns whether
+/// there was one.
 fn watch_change(draft: &mut Draft<ShardTrial<'_>>, reader: ShardReader<'_>, id: GroupId) -> bool {
     let Some((_, since)) = reader.shards.change_of(id) else {
         return false;
     };
     let deadline = since.plus_ms(reader.shards.progress_timeout_ms(id));
-    if reader.is_change_hopeless(id) || deadline <= reader.now.time {
+    if reader.is_change_hopeless(id) || reader.omits_newcomers(id) || deadline <= reader.now.time {
         propose(draft, reader, id, SetStep::Cancel);
     } else {
         draft.wake_by(deadline);
