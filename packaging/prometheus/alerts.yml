@@ -173,6 +173,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} operations wait for a decision: see quorate op list."
+      - alert: QuorateSetRecovered
+        expr: max by (job, cluster) (quorate_sets_recovered) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} sets have recovered by themselves, and may lack their last writes: see quorate status."
       - alert: QuorateDivergencesOpen
         expr: max by (job, cluster) (quorate_divergences_open) > 0
         for: 5m

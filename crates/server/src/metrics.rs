@@ -94,6 +94,7 @@ metrics! {
     shards_leaderless: Gauge = "quorate_shards_leaderless", "Shards without a leader.";
     shards_under_replicated: Gauge = "quorate_shards_under_replicated",
         "Shards with fewer usable replicas than their set asks for.";
+    sets_recovered: Gauge = "quorate_sets_recovered", "Sets whose leader was elected by a recovery in the last hour.";
     shards_stuck: Gauge = "quorate_shards_stuck", "Shards whose move makes no progress.";
     audit_damaged: Gauge = "quorate_audit_damaged",
         "1 while this server's audit log is damaged or incomplete.";

@@ -205,6 +205,8 @@ async fn metrics(State(web): State<Web>) -> Response {
         .set(u8::from(web.api.calls.traces.is_failing()));
     (metrics.majority_lost).set(u8::from(web.api.introduction.is_survivor()));
     metrics.shards_stuck.set(shards.stuck);
+    let recovered = crate::api::warnings::recovered_sets(&version).count();
+    metrics.sets_recovered.set(recovered as u32);
     let operations = crate::operation_watch::OperationHealth::of(&version.state);
     let overload = version.state.overload();
     let is_degraded = overload.mode() == quorate_types::ClusterMode::Degraded;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_consensus::Role;
-use quorate_coord::{Criterion, Overload, ShardHealth};
+use quorate_coord::{Criterion, Group, Overload, ShardHealth, State};
 use quorate_replica::{PlannerFault, Status};
 use quorate_types::{ClusterMode, GroupName};
 use quorate_wire::api::Warning;
@@ -125,25 +125,35 @@ pub(super) fn of_restore(version: &Version) -> Option<Warning> {
     })
 }
 
-/// A limited number of warnings about shard sets that recently recovered without an operator.
-/// Sets that the caller may not see are left out.
+/// Each set with its first shard, which is the only one of a managed database.
+pub(super) fn first_shards(state: &State) -> impl Iterator<Item = (&GroupName, &Group)> {
+    state.shards().sets().filter_map(|(set, _)| {
+        let shard = GroupName::new(&format!("{set}/0000")).ok()?;
+        Some((set, state.group(&shard)?))
+    })
+}
+
+/// The sets that have recently recovered without an operator.
+pub(crate) fn recovered_sets(version: &Version) -> impl Iterator<Item = &GroupName> {
+    first_shards(&version.state).filter_map(|(set, group)| {
+        let tenure = group.tenure.as_ref()?;
+        let left_ms = version.ms_until(tenure.granted_at.plus_ms(RECOVERY_SHOWN_MS))?;
+        (tenure.won_by == Some(Criterion::Recovery) && left_ms > 0).then_some(set)
+    })
+}
+
+/// Names the first ten recovered sets that the caller may see.
 pub(super) fn of_recoveries(
     version: &Version,
     is_visible: impl Fn(&GroupName) -> bool,
 ) -> impl Iterator<Item = Warning> {
-    let sets = version.state.shards().sets().map(|(set, _)| set);
-    let recovered = sets.filter(move |set| is_visible(set)).filter_map(|set| {
-        let shard = GroupName::new(&format!("{set}/0000")).ok()?;
-        let tenure = version.state.group(&shard)?.tenure.as_ref()?;
-        let left_ms = version.ms_until(tenure.granted_at.plus_ms(RECOVERY_SHOWN_MS))?;
-        (tenure.won_by == Some(Criterion::Recovery) && left_ms > 0).then(|| {
-            let message = format!(
-                "set {set} has recovered from its newest remaining data, so its last writes may be lost; see `quorate divergence list`"
-            );
-            Warning::new("set_recovered", message)
-        })
-    });
-    recovered.take(10)
+    let visible = recovered_sets(version).filter(move |set| is_visible(set));
+    visible.take(10).map(|set| {
+        let message = format!(
+            "set {set} has recovered from its newest remaining data, so its last writes may be lost; see `quorate divergence list`"
+        );
+        Warning::new("set_recovered", message)
+    })
 }
 
 fn of_mode(overload: &Overload) -> Option<Warning> {

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use quorate_replica::Status;
-use quorate_types::{GroupName, Phase, ReplicaId};
+use quorate_types::{Phase, ReplicaId};
 use quorate_wire::api::{ServerMember, Warning};
 use serde_json::{Value, json};
 
@@ -153,14 +153,11 @@ impl Ask {
 
     fn paused_databases(&self) -> impl Iterator<Item = Warning> {
         let state = &self.version.state;
-        let is_paused = |set: &&GroupName| {
-            let first = GroupName::new(&format!("{set}/0000")).ok();
-            let group = first.and_then(|it| state.group(&it));
-            group.is_some_and(|it| it.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL))
+        let paused = warnings::first_shards(state).filter(|(set, group)| {
+            group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
                 && shards::may_view_set(state, &self.caller, set)
-        };
-        let paused = state.shards().sets().map(|it| it.0).filter(is_paused);
-        paused.take(10).map(|set| {
+        });
+        paused.take(10).map(|(set, _)| {
             let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");
             Warning::new("database_paused", message)
         })
