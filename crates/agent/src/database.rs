@@ -23,7 +23,9 @@ use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot, watch};
 
 /// In a group's `prefer`, this label names the node whose data a new replica set begins with.
 pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
-/// In a group's `prefer`, this label pauses failover. No node has either label.
+/// In a group's `prefer`, this label names the node whose data is to replace that of all others.
+pub const WINNER_LABEL: &str = "quorate/winner";
+/// In a group's `prefer`, this label pauses failover. No node has any of these labels.
 pub const PAUSED_LABEL: &str = "quorate/paused";
 
 /// How long a step waits for its node to hear of a primary.

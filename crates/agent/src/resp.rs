@@ -144,6 +144,8 @@ pub struct Connection {
     stream: Box<dyn Stream>,
     buffer: Vec<u8>,
     bytes_max: usize,
+    /// The address that was dialled.
+    pub(crate) dialled: Option<std::net::IpAddr>,
 }
 
 impl Connection {
@@ -152,6 +154,7 @@ impl Connection {
             stream,
             buffer: Vec::new(),
             bytes_max: FRAME_BYTES_MAX,
+            dialled: None,
         }
     }
 
@@ -162,11 +165,12 @@ impl Connection {
     pub async fn open(address: &str, login: &Login) -> io::Result<Self> {
         let stream = TcpStream::connect(&*quorate_wire::resolve(address).await?).await?;
         stream.set_nodelay(true)?;
+        let dialled = stream.peer_addr()?.ip();
         let mut connection = Self::new(match &login.tls {
             Some(files) => files.connect(address, stream).await?,
             None => Box::new(stream),
         });
-        connection.bytes_max = REPLY_BYTES_MAX;
+        (connection.bytes_max, connection.dialled) = (REPLY_BYTES_MAX, Some(dialled));
         if let Some(password) = &login.password {
             let user = login.user.as_deref().unwrap_or("default");
             connection.call(&["AUTH", user, password]).await?;

@@ -1,5 +1,7 @@
 //! What a driver is told, and what it reports. It carries out one order at a time.
 
+use std::time::Duration;
+
 use quorate_types::{DataPosition, FencingToken, ShardId, TailRange, Time};
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +26,8 @@ pub enum Order {
         token: FencingToken,
         /// The fence's deadline.
         until: Time,
+        /// The replicas whose links may extend that deadline.
+        links: Option<Links>,
     },
     /// Hold back clients' writes, but keep serving followers.
     Quiesce {
@@ -32,6 +36,30 @@ pub enum Order {
     },
     /// Stay parked, and save these writes. That may take many orders.
     Save(Tail),
+}
+
+/// Lets a fence extend its own deadline, until the next order to lead, quiesce or park.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Links {
+    /// The replicas that count, each by its [`LinkState::name`].
+    pub names: Vec<String>,
+    /// How many of them must have acknowledged data that was sent after some time.
+    pub needed: u32,
+    /// How long the fence may stay open from that time.
+    pub lease: Duration,
+}
+
+/// What a database knows of its replication links.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LinkState {
+    /// The name under which a primary lists it.
+    pub name: Option<String>,
+    /// The names of its own replicas that are online.
+    pub replicas: Vec<String>,
+    /// Whether its fence understands [`Links`].
+    pub is_supported: bool,
+    /// Set while its fence has [`Links`]: how far they have extended the deadline, or zero.
+    pub extended_until: Option<Time>,
 }
 
 /// The writes of a database that its leader's history lacks.
@@ -105,7 +133,7 @@ pub enum Log {
         is_append_only: bool,
         /// A primary without a backlog saves no offset in its RDB files.
         has_backlog: bool,
-        /// What the append-only file had reached from which it has restarted.
+        /// The last position in the append-only file that it loaded at its start.
         #[serde(default)]
         loaded: Option<Loaded>,
     },
@@ -145,6 +173,10 @@ pub struct Observation {
     pub is_hidden: bool,
     /// Whether it keeps a fence's deadline without its agent.
     pub has_fence: bool,
+    /// Its replication links.
+    pub link: LinkState,
+    /// Its release, the most significant number first. An older one may be unable to copy a newer.
+    pub version: Vec<u32>,
     /// Whether it would restart from a file.
     pub has_files: bool,
     /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.

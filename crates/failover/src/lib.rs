@@ -8,7 +8,7 @@ mod manager;
 mod status;
 mod stored;
 
-pub use driver::{Loaded, Log, Observation, Order, Outage, Role, Tail};
-pub use manager::{Manager, Output, Settings};
+pub use driver::{LinkState, Links, Loaded, Log, Observation, Order, Outage, Role, Tail};
+pub use manager::{Manager, Output, SetOptions, Settings};
 pub use status::{Promise, Question, Serving, Status, View};
 pub use stored::{Lineage, Stored};

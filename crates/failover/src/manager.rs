@@ -2,12 +2,15 @@
 //!
 //! Each of `database`, `session`, `peers`, `sync` and `tenure` (with `handover` and
 //! `member_change`) owns a part of the state. The rules that combine them are in `lead` for the
-//! primary and in `follow` for a replica. `view` shows the result.
+//! primary, in `follow` for a replica, in `links` for promises without agents, and in `leave` for an
+//! agent that exits. `view` shows the result.
 
 mod database;
 mod follow;
 mod handover;
 mod lead;
+mod leave;
+mod links;
 mod member_change;
 mod peers;
 mod predecessor;
@@ -24,7 +27,7 @@ use quorate_types::{
 };
 
 use crate::driver::{Log, Observation, Order, Outage, Role};
-use crate::status::{Question, Serving};
+use crate::status::{Promise, Question, Serving, Status};
 use crate::stored::{LastSession, Stored};
 use database::Database;
 use follow::REJOIN_TIMEOUT;
@@ -37,6 +40,8 @@ use tenure::{Lead, Tenure};
 const URGENT_INTERVAL: Duration = Duration::from_millis(4);
 /// A change of members takes several rounds of questions, which must not grow with the TTL.
 const ASK_INTERVAL_MAX: Duration = Duration::from_millis(500);
+/// More than any difference of priorities in use.
+const NEWER_PENALTY: i32 = 1 << 30;
 
 /// What does not change while an agent runs.
 #[derive(Clone, Debug)]
@@ -70,17 +75,23 @@ pub enum Output {
     Release(FencingToken, Option<Position>),
     /// Decline this tenure's handover.
     Decline(FencingToken),
+    /// Withdraw from the group, which makes the servers ask for a handover.
+    Withdraw,
     /// Ask each peer, and give the answers to [`Manager::on_answer`].
     Ask(Question),
 }
 
 /// What the operator has set for the replica set.
-#[derive(Debug, Default)]
-struct SetOptions {
-    /// Whether the servers have said that the set does not exist.
-    is_unfounded: bool,
-    is_first_primary: bool,
-    is_paused: bool,
+#[derive(Clone, Debug, Default)]
+pub struct SetOptions {
+    /// The node whose data a new set begins with.
+    pub first_primary: Option<NodeName>,
+    /// The node whose data is to replace that of all others. Those stay parked, without a session.
+    pub winner: Option<NodeName>,
+    /// Whether failover is paused.
+    pub is_paused: bool,
+    /// Whether primaries may ask for link promises. An agent that returned to 0.3.0 would break one.
+    pub allows_links: bool,
 }
 
 /// Manages one database.
@@ -92,7 +103,8 @@ struct SetOptions {
 /// # Invariants
 /// - The fence's deadline never passes both the session's lease and the followers' promises.
 /// - A poll is answered only for a parked database, and never during a promise.
-/// - A tenure is released, and announced as stopped, only once its database takes no writes.
+/// - A tenure is released, and announced as stopped, only once its database takes no writes, except
+///   on link promises. Those end early only when it is announced as demoted too.
 ///
 /// Each step ends by checking its state. A failed check ends the agent, so none depends on what a
 /// database, a peer, the servers or the agent's file say.
@@ -108,11 +120,13 @@ pub struct Manager {
     tenure: Tenure,
     sync: SyncState,
     options: SetOptions,
-    /// The last tenure under which the database certainly takes no more writes.
+    /// Whether the servers have said that the set does not exist.
+    is_unfounded: bool,
+    /// The last tenure under which no order lets the database take writes.
     stopped: FencingToken,
     /// The last tenure that a peer was seen to serve.
     leader_seen: FencingToken,
-    /// Until when this node answers no poll. Zero if it is known to be free.
+    /// The end of its promises to a primary's agent. Zero if it is known to be free.
     promised_until: Time,
     /// Until when replicas with less data are to wait for this former primary's answer.
     rejoins_until: Time,
@@ -129,9 +143,7 @@ impl Manager {
     /// Takes over from an agent that left `stored` behind.
     #[must_use]
     pub fn new(settings: Settings, stored: Stored, now: Time) -> Self {
-        let promised = stored
-            .promise
-            .map(|promise| Duration::from_millis(promise.duration_ms));
+        let promised = stored.promise.map(Promise::duration);
         Self {
             durable: stored.clone(),
             database: Database::new(settings.ttl),
@@ -143,6 +155,7 @@ impl Manager {
             },
             sync: SyncState::default(),
             options: SetOptions::default(),
+            is_unfounded: false,
             stopped: FencingToken::ZERO,
             leader_seen: FencingToken::ZERO,
             promised_until: promised.map_or(Time::ZERO, |duration| now + duration),
@@ -165,8 +178,8 @@ impl Manager {
             self.stopped = FencingToken::ZERO;
             self.peers.clear();
             self.leader_seen = FencingToken::ZERO;
-            // The flag may be left from a deleted set with the same name.
-            self.options.is_first_primary = false;
+            // The name may be left from a deleted set with the same name.
+            self.options.first_primary = None;
         }
         if let Some(leader) = &assignment.leader {
             self.raise_fence(leader.token);
@@ -205,17 +218,13 @@ impl Manager {
 
     /// The replica set exists, and this is what its operator wants. Read it anew after each
     /// assignment.
-    pub fn on_settings(&mut self, is_first_primary: bool, is_paused: bool) {
-        self.options = SetOptions {
-            is_unfounded: false,
-            is_first_primary,
-            is_paused,
-        };
+    pub fn on_settings(&mut self, options: SetOptions) {
+        (self.options, self.is_unfounded) = (options, false);
     }
 
     /// The servers know no such replica set.
     pub fn on_unfounded(&mut self) {
-        self.options.is_unfounded = true;
+        self.is_unfounded = true;
     }
 
     /// The servers have named a peer's port.
@@ -256,6 +265,7 @@ impl Manager {
         }
         self.expect_rejoin(now);
         self.step_tenure(now);
+        self.step_departure(now);
         if self.session.is_lost() && self.tenure.lead().is_none() {
             if self.tenure.is_stopping() && self.polled(now) > FencingToken::ZERO {
                 self.rejoins_until = now + REJOIN_TIMEOUT;
@@ -278,8 +288,9 @@ impl Manager {
     /// When to call [`step`](Self::step) if nothing happens.
     #[must_use]
     pub fn wake_at(&self, now: Time) -> Time {
-        let is_waiting =
-            self.session.poll().is_some() || matches!(self.tenure, Tenure::Stopping { .. });
+        let is_waiting = self.session.poll().is_some()
+            || matches!(self.tenure, Tenure::Stopping { .. })
+            || self.leaving_since.is_some();
         let lead = self.tenure.lead();
         let times = [
             self.database.next_order_at(self.order_interval(now)),
@@ -300,7 +311,9 @@ impl Manager {
             !self.database.is_down(now)
                 && !self.makes_way(now)
                 && !self.parks_for_predecessor()
-                && self.session.accepts_priority(seen.priority)
+                // Until then the old primary may take writes, and `accept-loss` must wait.
+                && (!self.is_passed_over() || self.is_promised(now))
+                && self.session.accepts_priority(self.priority(seen))
         };
         !self.session.is_lost()
             && (self.has_tenure() || self.database.last().is_some_and(can_stand))
@@ -336,6 +349,25 @@ impl Manager {
         );
         let assignment = session.assignment().expect("it names the leader");
         lead.check_invariants(now, assignment, stored.confirmed);
+    }
+
+    /// Whether an operator has chosen another node's data.
+    fn is_passed_over(&self) -> bool {
+        let winner = self.options.winner.as_ref();
+        winner.is_some_and(|node| *node != self.settings.node)
+    }
+
+    /// A database that is newer than another ranks below all that are not, since the other may be
+    /// unable to copy it.
+    fn priority(&self, seen: &Observation) -> i32 {
+        let is_older = |peer: &Status| !peer.version.is_empty() && peer.version < seen.version;
+        match self.peers.all().any(is_older) {
+            true if seen.priority > i32::MIN => seen
+                .priority
+                .saturating_sub(NEWER_PENALTY)
+                .max(i32::MIN + 1),
+            _ => seen.priority,
+        }
     }
 
     fn raise_fence(&mut self, token: FencingToken) {
@@ -387,7 +419,7 @@ impl Manager {
         let is_ours = matches!(seen.log, Log::History { .. })
             && self.stored.exact_position(&seen.log).is_some();
         let is_first = set.members.is_empty();
-        if is_first && !self.options.is_first_primary {
+        if is_first && self.options.first_primary.as_ref() != Some(&self.settings.node) {
             // Whoever stands first is elected, and the others copy its data.
             Some("it waits for the first primary")
         } else if is_first && seen.role.is_linked() {
@@ -417,7 +449,7 @@ impl Manager {
         let data = self.stored.data().expect("the database was observed");
         let report = if assignment.standing != Some(data) {
             let mut spec = ContenderSpec {
-                priority: seen.priority,
+                priority: self.priority(seen),
                 ..ContenderSpec::default()
             };
             spec.configuration.endpoints = vec![seen.address.clone(), self.settings.port.clone()];
@@ -461,7 +493,7 @@ impl Manager {
         if let Order::Lead { until, .. } | Order::Quiesce { until } = order {
             let lead = self.tenure.lead_mut();
             let lead = lead.expect("only a leader opens the fence");
-            let is_safe = until <= lead.safe_until(&self.session);
+            let is_safe = until <= lead.safe_until(&self.session, &self.database);
             assert!(
                 is_safe,
                 "the fence closes before a successor can be elected"
@@ -488,6 +520,9 @@ impl Manager {
             lineage_count: self.stored.lineages.len(),
             is_healthy: self.problem(now).is_none() && self.is_connected(now),
             is_rejoining: now < self.rejoins_until,
+            is_demoted: self.database.is_demoted(),
+            is_leaving: self.leaving_since.is_some(),
+            link_promise: self.stored.link_promise,
         };
         if let Some(has_news) = self.peers.ask(now, news, self.ask_interval()) {
             let token = self.tenure.lead().map_or(FencingToken::ZERO, Lead::token);

@@ -4,6 +4,7 @@
 //! A question changes nothing that could harm.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ReplicaSet, ShardId, Time};
 use serde::{Deserialize, Serialize};
@@ -25,8 +26,19 @@ pub struct Question {
 pub struct Promise {
     /// The tenure.
     pub token: FencingToken,
-    /// From the question's arrival.
+    /// From the question's arrival. For a link promise: from the last data that the copy received.
     pub duration_ms: u64,
+}
+
+impl Promise {
+    pub(crate) fn duration(self) -> Duration {
+        Duration::from_millis(self.duration_ms)
+    }
+
+    pub(crate) fn of(token: FencingToken, duration: Duration) -> Self {
+        let duration_ms = duration.as_millis().try_into().unwrap_or(u64::MAX);
+        Self { token, duration_ms }
+    }
 }
 
 /// What a primary adds to its status.
@@ -43,6 +55,12 @@ pub struct Serving {
     pub is_handing_over: bool,
     /// Whether only promises keep it writable.
     pub is_on_promises: bool,
+    /// Set if it asks for link promises: the nodes that have given one.
+    #[serde(default)]
+    pub linked: Option<Vec<NodeName>>,
+    /// Whether its database would go on taking writes without any agent.
+    #[serde(default)]
+    pub outlasts_agents: bool,
 }
 
 /// One agent and its database.
@@ -64,11 +82,20 @@ pub struct Status {
     pub position: Option<DataPosition>,
     /// Set while it is the primary.
     pub serving: Option<Serving>,
-    /// The last tenure under which it certainly takes no more writes.
+    /// The last tenure whose deadline it has let pass. Only links can have extended that.
     pub stopped: FencingToken,
+    /// Whether its database is known to be dead or a replica, since the last order to lead.
+    #[serde(default)]
+    pub is_demoted: bool,
     /// The token of the poll that it could answer. Zero while it lags, or does not reach the
     /// servers.
     pub polled: FencingToken,
+    /// As `polled`, but also while it lags. Agents of 0.3.0 do not say.
+    #[serde(default)]
+    pub asked: Option<FencingToken>,
+    /// Whether the agent is about to exit.
+    #[serde(default)]
+    pub is_leaving: bool,
     /// Whether it has not heard from the servers for some seconds.
     #[serde(default)]
     pub is_cut_off: bool,
@@ -82,6 +109,15 @@ pub struct Status {
     pub lineages: Vec<Lineage>,
     /// The promise that the question asked for, if it is given.
     pub promise: Option<Promise>,
+    /// Its stored link promise.
+    #[serde(default)]
+    pub link_promise: Option<Promise>,
+    /// As [`LinkState::name`](crate::LinkState::name).
+    #[serde(default)]
+    pub link_name: Option<String>,
+    /// As in [`Observation`](crate::Observation).
+    #[serde(default)]
+    pub version: Vec<u32>,
     /// As in [`Observation`](crate::Observation).
     pub priority: i32,
     /// As in [`Observation`](crate::Observation).

@@ -94,6 +94,9 @@ pub struct Stored {
     pub(crate) confirmed: Revision,
     /// The promise that a restarted agent has to wait out.
     pub(crate) promise: Option<Promise>,
+    /// The promise that the copy's replication link renews.
+    #[serde(default)]
+    pub(crate) link_promise: Option<Promise>,
     pub(crate) lineages: Vec<Lineage>,
     copy: Option<Identity>,
     /// The last tenure that the data joined.
@@ -122,6 +125,7 @@ impl Stored {
         *self = Self {
             shard: Some(shard),
             promise: self.promise,
+            link_promise: self.link_promise,
             session: self.session.take(),
             ..Self::default()
         };
@@ -230,6 +234,16 @@ impl Stored {
         self.copy.iter_mut().for_each(|it| it.followed = token);
     }
 
+    /// Call it after [`begin_tenure`](Self::begin_tenure) if an operator has chosen this data. The
+    /// other copies are then saved whole, so that no merge repeats what a backup is to undo.
+    pub(crate) fn disown_past(&mut self) {
+        let own = self.copy.iter_mut().filter_map(|copy| copy.fork.as_mut());
+        let known = self.lineages.iter_mut().map(|lineage| &mut lineage.fork);
+        for fork in own.chain(known).filter(|fork| fork.token == self.led) {
+            (fork.parent, fork.base, fork.loaded) = (None, None, None);
+        }
+    }
+
     fn end_fork(&mut self) {
         if let Some(copy) = &mut self.copy {
             copy.fork = None;
@@ -332,6 +346,8 @@ mod tests {
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            link: crate::LinkState::default(),
+            version: Vec::new(),
             has_files: true,
             refusal: None,
             databases: Vec::new(),

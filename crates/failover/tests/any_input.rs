@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_failover::{
-    Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role, Serving,
-    Settings, Status, Stored,
+    LinkState, Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role,
+    Serving, SetOptions, Settings, Status, Stored,
 };
 use quorate_types::{
     Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaReport,
@@ -148,6 +148,13 @@ impl World {
             priority: self.rarely().into(),
             is_hidden: false,
             has_fence: self.has_fence != self.rarely(),
+            link: LinkState {
+                name: Some("n0".into()),
+                replicas: vec!["n0".into()],
+                is_supported: self.has_fence,
+                extended_until: self.rng.bool().then(|| self.now + TTL / self.rng.u32(1..4)),
+            },
+            version: vec![7 + u32::from(self.rarely())],
             has_files: self.rng.bool(),
             refusal: self.rarely().then(|| "why".into()),
             databases: Vec::new(),
@@ -169,6 +176,8 @@ impl World {
             ports: [(node(0), self.near(0).to_string())].into(),
             is_handing_over: self.rarely(),
             is_on_promises: false,
+            linked: self.rarely().then(Vec::new),
+            outlasts_agents: false,
         };
         let duration_ms = if self.rarely() { u64::MAX } else { 1_000 };
         Status {
@@ -185,6 +194,10 @@ impl World {
             serving: (number == self.near(self.leader)).then_some(serving),
             stopped: FencingToken(self.near(self.token - 1)),
             polled: self.token(),
+            asked: Some(self.token()).filter(|_| self.rng.bool()),
+            is_demoted: self.rng.bool(),
+            is_leaving: self.rarely(),
+            link_promise: self.rng.bool().then_some(Promise { token, duration_ms }),
             is_cut_off: self.rarely(),
             is_rejoining: self.rarely(),
             promise: self.rng.bool().then_some(Promise { token, duration_ms }),
@@ -229,7 +242,12 @@ impl World {
             72..78 => manager.on_lease(token, now + TTL / self.rng.u32(1..4)),
             78..80 => manager.on_assignment(now, self.assignment(data)),
             80 => manager.on_handover(now, token, self.rng.bool().then(|| node(1))),
-            81 => manager.on_settings(self.rng.bool(), self.rarely()),
+            81 => manager.on_settings(SetOptions {
+                first_primary: Some(node(self.rng.u64(..2))),
+                winner: self.rarely().then(|| node(self.rng.u64(..2))),
+                is_paused: self.rarely(),
+                allows_links: !self.rarely(),
+            }),
             82 => {
                 (self.token, self.leader) = (self.token + 1, self.rng.u64(..2));
                 if self.rng.bool() {

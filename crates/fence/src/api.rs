@@ -1,7 +1,7 @@
 //! The few functions of the module API that the fence needs. The crate `redis-module` would need
 //! libclang to build.
 
-use std::ffi::{CStr, c_char, c_int, c_longlong, c_void};
+use std::ffi::{CStr, CString, c_char, c_int, c_longlong, c_void};
 use std::ptr::{NonNull, null_mut};
 
 /// A `RedisModuleCtx`, a `RedisModuleString`, a call's reply or a filter's context.
@@ -100,7 +100,7 @@ functions! {
     reply_element = c"RedisModule_CallReplyArrayElement": unsafe extern "C" fn(Opaque, usize) -> Opaque;
     reply_text = c"RedisModule_CallReplyStringPtr": unsafe extern "C" fn(Opaque, *mut usize) -> *const u8;
     free_reply = c"RedisModule_FreeCallReply": unsafe extern "C" fn(Opaque);
-    to_integer = c"RedisModule_StringToLongLong": unsafe extern "C" fn(Opaque, *mut c_longlong) -> c_int;
+    string_text = c"RedisModule_StringPtrLen": unsafe extern "C" fn(Opaque, *mut usize) -> *const u8;
     answer_integer = c"RedisModule_ReplyWithLongLong": unsafe extern "C" fn(Opaque, c_longlong) -> c_int;
     answer_error = c"RedisModule_ReplyWithError": unsafe extern "C" fn(Opaque, *const c_char) -> c_int;
     log = c"RedisModule_Log": unsafe extern "C" fn(Opaque, *const c_char, *const c_char, ...);
@@ -210,20 +210,33 @@ impl Server {
         String::from_utf8(self.call(&[c"CONFIG", c"GET", name])?).ok()
     }
 
-    /// The replication id and offset.
-    pub(crate) fn replication(&self) -> Option<(String, u64)> {
+    /// Reads `INFO replication`. `read` gets a function that looks up a field.
+    pub(crate) fn replication<T>(
+        &self,
+        read: impl FnOnce(&dyn Fn(&CStr) -> Option<String>) -> T,
+    ) -> T {
         let api = &self.functions;
         // SAFETY: both take a null context. The fields are copied before their data is freed.
         unsafe {
             let info = (api.info)(null_mut(), c"replication".as_ptr());
-            let field = |name: &CStr| {
+            let result = read(&|name| {
                 let text = (api.info_field)(info, name.as_ptr());
                 (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy().into_owned())
-            };
-            let (id, offset) = (field(c"master_replid"), field(c"master_repl_offset"));
+            });
             (api.free_info)(null_mut(), info);
-            Some((id?, offset?.parse().ok()?))
+            result
         }
+    }
+
+    /// Has the replicas acknowledge their offsets, as `WAIT` does. No file gets the command.
+    ///
+    /// # Safety
+    /// `context` is that of an event's hook. Freeing it passes the command on.
+    pub(crate) unsafe fn request_acks(&self, context: Opaque) {
+        let [command, format, first, second] =
+            [c"REPLCONF", c"Acc", c"GETACK", c"*"].map(CStr::as_ptr);
+        // SAFETY: the format names two strings, which the server copies.
+        unsafe { (self.functions.replicate)(context, command, format, first, second) };
     }
 
     /// Adds `PING text` to the append-only file, and not to the replication stream.
@@ -236,15 +249,20 @@ impl Server {
         unsafe { (self.functions.replicate)(context, command, format, text.as_ptr()) };
     }
 
-    /// Adds the module's section to `INFO`, with one field.
+    /// Adds the module's section to `INFO`.
     ///
     /// # Safety
     /// `context` is the argument of the hook for `INFO`.
-    pub(crate) unsafe fn add_info(&self, context: Opaque, name: &CStr, value: &CStr) {
+    pub(crate) unsafe fn add_info(&self, context: Opaque, fields: &[(&CStr, Option<CString>)]) {
         // SAFETY: the server copies the strings.
         unsafe {
-            if (self.functions.add_section)(context, c"".as_ptr()) == OK {
-                (self.functions.add_field)(context, name.as_ptr(), value.as_ptr());
+            if (self.functions.add_section)(context, c"".as_ptr()) != OK {
+                return;
+            }
+            for (name, value) in fields {
+                if let Some(value) = value {
+                    (self.functions.add_field)(context, name.as_ptr(), value.as_ptr());
+                }
             }
         }
     }
@@ -293,7 +311,7 @@ impl Server {
         }
     }
 
-    /// Answers a command whose only argument is an integer.
+    /// Answers a command with an integer, or with an error.
     ///
     /// # Safety
     /// The first three are the arguments of the command's hook.
@@ -302,18 +320,19 @@ impl Server {
         context: Opaque,
         words: *const Opaque,
         count: c_int,
-        run: impl FnOnce(i64) -> i64,
+        run: impl FnOnce(&[String]) -> Result<i64, &'static CStr>,
     ) -> c_int {
-        let (api, mut argument) = (&self.functions, 0);
-        // SAFETY: `words` has `count` elements.
+        let api = &self.functions;
+        // SAFETY: `words` has `count` elements, whose texts are copied.
         unsafe {
-            if count == 2 && (api.to_integer)(*words.add(1), &raw mut argument) == OK {
-                (api.answer_integer)(context, run(argument))
-            } else {
-                (api.answer_error)(
-                    context,
-                    c"ERR the only argument must be an integer".as_ptr(),
-                )
+            let argument = |at: c_int| {
+                let mut length = 0;
+                let text = (api.string_text)(*words.add(at as usize), &raw mut length);
+                String::from_utf8_lossy(std::slice::from_raw_parts(text, length)).into_owned()
+            };
+            match run(&Vec::from_iter((1..count).map(argument))) {
+                Ok(number) => (api.answer_integer)(context, number),
+                Err(error) => (api.answer_error)(context, error.as_ptr()),
             }
         }
     }

@@ -2,19 +2,22 @@
 //! is dead or everything was frozen (docs/internals/failover.md#the-fence). It also keeps the
 //! replication offset in append-only files.
 //!
-//! `QUORATE.FENCE NANOSECONDS` sets the deadline on this server's `CLOCK_BOOTTIME`, and returns
-//! that clock's reading. A negative argument only reads. The server starts parked, as a replica of
-//! nobody. `INFO quorate` has what its append-only file had reached.
+//! `QUORATE.FENCE NANOSECONDS [LEASE_NS NEEDED NAME...]` sets the deadline on this server's
+//! `CLOCK_BOOTTIME`, and the links that may extend it. It returns that clock's reading. A negative
+//! argument only reads. The server starts parked, as a replica of nobody. `INFO quorate` has the
+//! last position in the append-only file that it loaded, and how far links extend the deadline.
 
 mod api;
+mod links;
 mod marker;
 mod seal;
 
-use std::ffi::{c_int, c_void};
+use std::ffi::{CString, c_int, c_void};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, OnceLock};
 
 use api::{Event, Hooks, Opaque, Server};
+use links::Links;
 use marker::Markers;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -24,6 +27,9 @@ pub const FILE_NAME: &str = "libquorate_fence.so";
 static SERVER: OnceLock<Server> = OnceLock::new();
 /// Always taken by `try_lock`, since a call under it may enter another hook.
 static MARKERS: Mutex<Markers> = Mutex::new(Markers::new());
+static LINKS: Mutex<Option<Links>> = Mutex::new(None);
+/// An acknowledgement does not cover its own request, so each request is followed by a second one.
+static REPEATS_REQUEST: AtomicBool = AtomicBool::new(false);
 /// Whether a command has run since the last marker.
 static HAS_COMMANDS: AtomicBool = AtomicBool::new(false);
 static LOADS_APPEND_ONLY: AtomicBool = AtomicBool::new(false);
@@ -50,6 +56,11 @@ extern "C" fn on_event_loop(context: Opaque, _: Event, phase: u64, _: Opaque) {
         return;
     }
     seal::before_replies(server);
+    if REPEATS_REQUEST.load(Relaxed) {
+        REPEATS_REQUEST.store(false, Relaxed);
+        // SAFETY: this is an event's context.
+        unsafe { request_acks(server, context) };
+    }
     let mut has_commands = HAS_COMMANDS.load(Relaxed);
     let markers = MARKERS.try_lock().ok();
     let marker = markers.and_then(|mut markers| markers.next(server, &mut has_commands));
@@ -60,11 +71,41 @@ extern "C" fn on_event_loop(context: Opaque, _: Event, phase: u64, _: Opaque) {
     }
 }
 
-extern "C" fn on_cron(_: Opaque, _: Event, _: u64, _: Opaque) {
+extern "C" fn on_cron(context: Opaque, _: Event, _: u64, _: Opaque) {
     // Keys expire without a command.
     HAS_COMMANDS.store(true, Relaxed);
-    if let Some(server) = SERVER.get() {
-        seal::park_if_sealed(server);
+    let Some(server) = SERVER.get() else {
+        return;
+    };
+    seal::park_if_sealed(server);
+    if extend_by_links(server) {
+        REPEATS_REQUEST.store(true, Relaxed);
+        // SAFETY: this is an event's context.
+        unsafe { request_acks(server, context) };
+    }
+}
+
+/// Returns whether the links need new acknowledgements.
+fn extend_by_links(server: &Server) -> bool {
+    let Ok(mut links) = LINKS.try_lock() else {
+        return false;
+    };
+    links.take_if(|_| !server.is_primary());
+    let is_needed = |links: &&mut Links| links.are_needed(now(), seal::deadline());
+    let Some(links) = links.as_mut().filter(is_needed) else {
+        return false;
+    };
+    links.sample(server, now());
+    seal::set_deadline(server, seal::deadline().max(links.until()));
+    true
+}
+
+/// # Safety
+/// `context` is that of an event's hook.
+unsafe fn request_acks(server: &Server, context: Opaque) {
+    if server.is_primary() && !server.is_paused() {
+        // SAFETY: the caller vouches for the context.
+        unsafe { server.request_acks(context) };
     }
 }
 
@@ -86,25 +127,50 @@ extern "C" fn on_child(_: Opaque, _: Event, _: u64, _: Opaque) {
 }
 
 extern "C" fn on_info(context: Opaque, _: c_int) {
-    let loaded = MARKERS.try_lock().ok().and_then(|it| it.loaded());
-    if let Some((server, loaded)) = SERVER.get().zip(loaded) {
-        // SAFETY: this is the hook's argument.
-        unsafe { server.add_info(context, c"loaded", &loaded) };
+    let (Some(server), Ok(links)) = (SERVER.get(), LINKS.try_lock()) else {
+        return;
+    };
+    let until = links.as_ref().map_or(-1, Links::until);
+    let fields = [
+        (
+            c"loaded",
+            MARKERS.try_lock().ok().and_then(|it| it.loaded()),
+        ),
+        (c"linked_until", CString::new(until.to_string()).ok()),
+    ];
+    // SAFETY: this is the hook's argument.
+    unsafe { server.add_info(context, &fields) };
+}
+
+/// Carries out `QUORATE.FENCE`. `None` if its arguments are wrong.
+fn set_fence(server: &Server, arguments: &[String]) -> Option<()> {
+    let (deadline, rest) = arguments.split_first()?;
+    let deadline: i64 = deadline.parse().ok()?;
+    let next = match rest {
+        [] => None,
+        rest => Some(Links::parse(rest)?),
+    };
+    if deadline < 0 {
+        return Some(());
     }
+    let mut links = LINKS.try_lock().ok()?;
+    *links = next.map(|next| match links.take() {
+        Some(earlier) => next.after(earlier),
+        None => next,
+    });
+    let extended = links.as_ref().map_or(0, Links::until);
+    seal::set_deadline(server, deadline.max(extended));
+    Some(())
 }
 
 extern "C" fn on_command(context: Opaque, words: *const Opaque, count: c_int) -> c_int {
     let Some(server) = SERVER.get() else {
         return api::ERR;
     };
-    let set = |deadline: i64| {
-        if deadline >= 0 {
-            seal::set_deadline(server, deadline);
-        }
-        now()
-    };
+    let usage = c"ERR the arguments are NANOSECONDS [LEASE_NS NEEDED NAME...]";
+    let run = |arguments: &[String]| set_fence(server, arguments).map(|()| now()).ok_or(usage);
     // SAFETY: these are the hook's arguments.
-    unsafe { server.answer(context, words, count, set) }
+    unsafe { server.answer(context, words, count, run) }
 }
 
 /// The server calls this when it loads the module.

@@ -68,7 +68,7 @@ pub(crate) struct Markers {
     is_written: bool,
     /// Whether `last` is from the file, and nothing has happened to the data since.
     is_loaded: bool,
-    /// Until when the offset has been read in advance.
+    /// Each read of the offset moves this on by the interval. Reads stop while it is a burst ahead.
     read_until: i64,
     /// Whether `appendfsync` is `always`, and when that was read.
     is_always: (bool, i64),
@@ -130,7 +130,13 @@ impl Markers {
     }
 
     fn update(&mut self, server: &Server, takes_writes: bool, now: i64) {
-        let Some((history, offset)) = server.replication() else {
+        let position = server.replication(|field| {
+            Some((
+                field(c"master_replid")?,
+                field(c"master_repl_offset")?.parse().ok()?,
+            ))
+        });
+        let Some((history, offset)) = position else {
             return;
         };
         let before = match &self.last {

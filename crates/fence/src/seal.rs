@@ -104,8 +104,12 @@ pub(crate) fn start(server: &Server) -> Option<()> {
     saved.map_or(Some(()), |saved| set_limits(server, saved).map(drop))
 }
 
+pub(crate) fn deadline() -> i64 {
+    DEADLINE.load(Relaxed)
+}
+
 pub(crate) fn is_open() -> bool {
-    now() < DEADLINE.load(Relaxed)
+    now() < deadline()
 }
 
 /// A primary whose deadline is extended before it is parked goes on, with its clients.

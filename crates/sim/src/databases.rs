@@ -34,7 +34,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 21] = [
+pub const EXPECTED: [&str; 23] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -44,6 +44,8 @@ pub const EXPECTED: [&str; 21] = [
     "writes found in the ledger",
     "writes confirmed",
     "writes without the servers",
+    "writes without any agent",
+    "agents stopped for long",
     "promotions",
     "partial syncs",
     "full syncs",
@@ -61,7 +63,7 @@ pub const EXPECTED: [&str; 21] = [
 /// Which faults a world has, and so what it must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Weather {
-    /// Only the servers go away: no write is refused.
+    /// Only the servers or the agents go away: no write is refused.
     ServersAway,
     /// Only planned switches, in which the old primary may fail: no accepted write is lost.
     Switches,
@@ -115,6 +117,8 @@ enum Message {
 struct World {
     random: Rng,
     weather: Weather,
+    /// Whether primaries ask for link promises. Released agents and modules do not.
+    has_links: bool,
     now_ms: u64,
     hosts: Vec<Host>,
     /// A replica makes progress in one of so many ticks.
@@ -161,6 +165,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
             4 | 5 => Weather::Recovering,
             _ => Weather::Rough,
         },
+        has_links: !(seed / 10).is_multiple_of(3),
         replication_ticks: [4, 4, 24][random.usize(..3)],
         random,
         now_ms: 0,
@@ -279,6 +284,10 @@ impl World {
             }
             if self.away_until_ms > self.now_ms + TTL_MS {
                 self.count("writes without the servers");
+            }
+            let mut agents = self.hosts.iter().filter_map(|host| host.agent.as_ref());
+            if agents.all(|agent| agent.frozen_until_ms > self.now_ms) {
+                self.count("writes without any agent");
             }
         }
         Ok(())

@@ -10,7 +10,9 @@ use self::explorer::Report;
 pub mod consensus;
 pub mod coord;
 pub mod explorer;
+pub mod links;
 pub mod liveness;
+pub mod recovery;
 pub mod sets;
 
 /// Which sizes of a model to run.

@@ -132,7 +132,7 @@ impl Exec {
                 let (address, is_linked) = (address.clone(), true);
                 self.role = Role::Following { address, is_linked };
             }
-            Order::Lead { token, until } if self.role != Role::Primary => {
+            Order::Lead { token, until, .. } if self.role != Role::Primary => {
                 self.check_not_stopped_by_step().await?;
                 self.token = *token;
                 self.fence(*until).await?;
@@ -173,6 +173,8 @@ impl Exec {
             priority: 0,
             is_hidden: false,
             has_fence: self.config.fence.is_some(),
+            link: quorate_failover::LinkState::default(),
+            version: Vec::new(),
             has_files: true,
             refusal: None,
             databases: Vec::new(),

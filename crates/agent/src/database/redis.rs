@@ -1,6 +1,7 @@
 //! The driver for Redis 7 and later, and Valkey.
 
 mod commands;
+mod info;
 pub(super) mod logins;
 mod look_back;
 pub(super) mod merge;
@@ -13,11 +14,12 @@ use std::io;
 use std::time::Duration;
 
 use quorate_client::{NodeHealth, Time, boot_time};
-use quorate_failover::{Loaded, Log, Observation, Order, Outage, Role};
+use quorate_failover::{LinkState, Links, Observation, Order, Outage, Role};
 
+use self::info::Info;
 use self::process::{exited, is_running};
 use super::config::RedisConfig;
-use crate::resp::{Cause, Connection, Frame, info_field, join_address, split_address, text_of};
+use crate::resp::{Cause, Connection, Frame, join_address, split_address, text_of};
 
 /// After this the connection is replaced. A hung server runs what is left on the old one before it
 /// answers on the new one, so no order overtakes another.
@@ -58,11 +60,19 @@ struct Clients {
     may_be_stale: bool,
 }
 
+/// What an order tells the fence.
+#[derive(Clone, Copy)]
+struct Opening<'a> {
+    until: Time,
+    links: Option<&'a Links>,
+}
+
 /// One connection, and so one run of the server.
 struct Server {
     connection: Connection,
     run: String,
     pid: Option<u32>,
+    version: Vec<u32>,
     /// A time that the module's clock had reached by a reading of ours. `None` without the module.
     clocks: Option<(i64, Time)>,
     /// Why it refuses writes, as it does when it cannot save.
@@ -73,94 +83,6 @@ struct Server {
     vouched: Option<[String; 2]>,
     /// Database 0's line of `INFO` when it last had only ledgers; `None` once it has had other keys.
     only_ledgers: Option<String>,
-}
-
-struct Info(String);
-
-impl Info {
-    fn text(&self, name: &str) -> &str {
-        info_field(&self.0, name).unwrap_or_default()
-    }
-
-    fn number(&self, name: &str) -> io::Result<u64> {
-        let number = self.text(name).parse();
-        number.map_err(|_| io::Error::other(format!("INFO has no number `{name}`")))
-    }
-
-    /// The logical databases that have keys.
-    fn databases(&self) -> impl Iterator<Item = u32> {
-        self.0
-            .lines()
-            .filter_map(|it| it.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok())
-    }
-
-    fn role(&self) -> io::Result<Role> {
-        if self.text("role") == "master" {
-            return Ok(Role::Primary);
-        }
-        Ok(match self.number("master_port")? {
-            0 => Role::Parked,
-            port => Role::Following {
-                address: join_address(self.text("master_host"), port),
-                is_linked: self.text("master_link_status") == "up",
-            },
-        })
-    }
-
-    /// `vouched` is kept between calls: the history and the last load, when the offset was certain.
-    fn log(&self, vouched: &mut Option<[String; 2]>) -> io::Result<Log> {
-        let offset = self.number("master_repl_offset")?;
-        // A full sync that fails leaves the old id and offset on other data. Only the replica's
-        // own offset, which falls to 0 or 1, shows that.
-        let applied = self.number("slave_repl_offset").unwrap_or(offset);
-        let is_empty = self.databases().next().is_none();
-        let source = ["master_replid", "rdb_last_load_keys_loaded"].map(|it| self.text(it).into());
-        let offset = if applied > 1 || applied == offset {
-            *vouched = Some(source);
-            Some(applied)
-        } else {
-            // That offset also falls if the link breaks during `CLIENT PAUSE` or a transfer. The
-            // data is intact unless a load has begun, which flushes it first.
-            vouched.take_if(|it| is_empty || *it != source);
-            vouched.as_ref().map(|_| offset)
-        };
-        Ok(Log::History {
-            id: self.text("master_replid").into(),
-            offset,
-            is_empty,
-            is_append_only: self.text("aof_enabled") == "1",
-            has_backlog: self.text("repl_backlog_active") == "1",
-            loaded: self.loaded(),
-        })
-    }
-
-    /// The fence's last marker in the append-only file that the server has started from.
-    fn loaded(&self) -> Option<Loaded> {
-        let words: Vec<_> = self.text("quorate_loaded").split(' ').collect();
-        let [history, offset, exact, synced, before @ ..] = &words[..] else {
-            return None;
-        };
-        let before = match before {
-            [history, offset, ..] => Some(((*history).into(), offset.parse().ok()?)),
-            _ => None,
-        };
-        Some(Loaded {
-            history: (*history).into(),
-            offset: offset.parse().ok()?,
-            is_exact: *exact == "1",
-            is_synced: *synced == "1",
-            before,
-        })
-    }
-
-    /// Whether it has an append-only file, or saves snapshots and has one.
-    fn has_files(&self, saves: bool) -> bool {
-        let counts = ["rdb_saves", "rdb_last_load_keys_loaded"];
-        let has_snapshot = counts
-            .iter()
-            .any(|it| self.number(it).is_ok_and(|it| it > 0));
-        self.text("aof_enabled") == "1" || saves && has_snapshot
-    }
 }
 
 /// Finds a missing right before a failover does. Wrong arguments keep these commands from acting.
@@ -215,6 +137,7 @@ impl Server {
                 .parse()
                 .ok()
                 .filter(|it| is_running(*it) == Some(true)),
+            version: info.version(),
             clocks: None,
             refusal: None,
             config_command: config.config_command().map(String::from),
@@ -232,13 +155,13 @@ impl Server {
     }
 
     /// A busy server answers late, so an older reading may be the better one.
-    fn note_clock(&mut self, reply: &Frame) -> io::Result<()> {
+    fn note_clock(&mut self, reply: &Frame) -> io::Result<i64> {
         let Frame::Integer(theirs) = *reply else {
             return Err(io::Error::other(format!("{FENCE} has not returned a time")));
         };
         let now = boot_time();
         self.clocks = Some((theirs.max(self.module_time(now).unwrap_or(0)), now));
-        Ok(())
+        Ok(theirs)
     }
 
     /// Converts a time to the module's clock, which may differ, as in containers. The result can
@@ -262,10 +185,15 @@ impl Server {
     }
 
     /// Reads the server's state and extends its fence in one round trip, because each trip waits
-    /// for other clients' slow commands.
-    async fn exchange(&mut self, until: Option<Time>) -> io::Result<Info> {
-        let deadline = until.and_then(|it| self.module_time(it));
-        let fence = [FENCE, &deadline.unwrap_or(-1).to_string()];
+    /// for other clients' slow commands. Also returns the reading of the module's clock.
+    async fn exchange(&mut self, opening: Option<Opening<'_>>) -> io::Result<(Info, i64)> {
+        let deadline = opening.and_then(|it| self.module_time(it.until));
+        let mut fence = vec![FENCE.to_owned(), deadline.unwrap_or(-1).to_string()];
+        if let Some(links) = opening.and_then(|it| it.links) {
+            fence.extend([links.lease.as_nanos().to_string(), links.needed.to_string()]);
+            fence.extend(links.names.iter().cloned());
+        }
+        let fence = Vec::from_iter(fence.iter().map(String::as_str));
         let is_due = boot_time() >= self.settings_at + SETTINGS_INTERVAL;
         let settings = (self.config_command.as_deref().filter(|_| is_due))
             .map(|command| [&[command, "GET"][..], &SETTINGS].concat());
@@ -289,10 +217,11 @@ impl Server {
             self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
             self.settings_at = boot_time();
         }
-        if self.clocks.is_some() {
-            self.note_clock(&last()?)?;
-        }
-        Ok(info)
+        let reading = match self.clocks {
+            Some(_) => self.note_clock(&last()?)?,
+            None => 0,
+        };
+        Ok((info, reading))
     }
 
     /// A setting, unless it is empty or 0.
@@ -301,8 +230,13 @@ impl Server {
         value.filter(|it| !matches!(*it, "" | "0"))
     }
 
-    async fn observe(&mut self, address: &str, until: Option<Time>) -> io::Result<Observation> {
-        let info = self.exchange(until).await?;
+    async fn observe(
+        &mut self,
+        address: &str,
+        opening: Option<Opening<'_>>,
+    ) -> io::Result<Observation> {
+        let asked_at = boot_time();
+        let (info, reading) = self.exchange(opening).await?;
         let (host, port) = split_address(address).expect("the file was checked");
         let host = self.setting("replica-announce-ip").unwrap_or(host);
         let port = self
@@ -319,6 +253,22 @@ impl Server {
             }
             role => role,
         };
+        let dialled = self.connection.dialled.map(|ip| ip.to_string());
+        let ip = self.setting("replica-announce-ip").or(dialled.as_deref());
+        let linked_until = info.text("quorate_linked_until").parse::<i64>().ok();
+        // The clock was read after `asked_at`, and may be 1 % faster: the result can only be early.
+        let own_time = |until: i64| match u64::try_from(until - reading) {
+            Ok(left) => asked_at + Duration::from_nanos(left / 100 * 99),
+            Err(_) => Time::ZERO,
+        };
+        let link = LinkState {
+            name: ip.map(|ip| format!("{ip}:{port}")),
+            replicas: info.replicas(),
+            is_supported: linked_until.is_some(),
+            extended_until: linked_until
+                .filter(|until| *until >= 0 && role == Role::Primary)
+                .map(own_time),
+        };
         Ok(Observation {
             run: self.run.clone(),
             address: join_address(host, port),
@@ -331,6 +281,8 @@ impl Server {
             priority: priority.map_or(i32::MIN, |it| -it),
             is_hidden: self.setting("replica-announced") == Some("no"),
             has_fence: self.clocks.is_some(),
+            link,
+            version: self.version.clone(),
             has_files: info.has_files(self.setting("save").is_some()),
             refusal: (self.refusal.take()).map(|error| format!("Redis at {address}: {error}")),
             databases: self.used_databases(&info).await?,
@@ -499,11 +451,15 @@ impl Redis {
             } else {
                 &Order::Observe
             };
-            let until = match order {
-                Order::Lead { until, .. } | Order::Quiesce { until } => Some(*until),
+            let opening = match *order {
+                Order::Lead {
+                    until, ref links, ..
+                } => Some((until, links.as_ref())),
+                Order::Quiesce { until } => Some((until, None)),
                 _ => None,
             };
-            let mut seen = server.observe(address, until).await?;
+            let opening = opening.map(|(until, links)| Opening { until, links });
+            let mut seen = server.observe(address, opening).await?;
             if server.carry_out(order, &seen.role, clients).await? {
                 seen = server.observe(address, None).await?;
             }
@@ -525,58 +481,5 @@ impl Redis {
             self.server = Some(server);
         }
         result
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn offset_outlasts_a_broken_link_but_no_load() {
-        for (loaded, keys, is_kept) in [
-            (5, "db0:keys=9", true),
-            (2, "db0:keys=2", false),
-            (5, "", false),
-        ] {
-            let mut vouched = None;
-            let mut read = |own, loaded, keys| {
-                let text = format!(
-                    "master_replid:ab\r\nmaster_repl_offset:900\r\nslave_repl_offset:{own}\r\n\
-                     rdb_last_load_keys_loaded:{loaded}\r\n{keys}\r\n"
-                );
-                let log = Info(text).log(&mut vouched).unwrap();
-                matches!(
-                    log,
-                    Log::History {
-                        offset: Some(900),
-                        ..
-                    }
-                )
-            };
-            assert!(read(900, 5, "db0:keys=9"));
-            assert_eq!(read(1, loaded, keys), is_kept);
-        }
-    }
-
-    #[test]
-    fn offset_counts_only_while_the_replica_vouches_for_it() {
-        for (own, expected) in [("900", Some(900)), ("1", None), ("0", None)] {
-            let text = format!(
-                "master_replid2:0\r\nmaster_replid:ab\r\nmaster_repl_offset:900\r\nslave_repl_offset:{own}\r\n"
-            );
-            let (id, is_empty) = ("ab".into(), true);
-            assert_eq!(
-                Info(text).log(&mut None).unwrap(),
-                Log::History {
-                    id,
-                    offset: expected,
-                    is_empty,
-                    is_append_only: false,
-                    has_backlog: false,
-                    loaded: None,
-                }
-            );
-        }
     }
 }

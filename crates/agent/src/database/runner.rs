@@ -12,7 +12,8 @@ use quorate_client::{
     ReplicaDirective, ReplicaReport, Session, SessionEvent, SessionOptions, Time, boot_time,
 };
 use quorate_failover::{
-    Manager, Observation, Order, Outage, Output, Question, Role, Settings, Status, Stored,
+    Manager, Observation, Order, Outage, Output, Question, Role, SetOptions, Settings, Status,
+    Stored,
 };
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
@@ -23,7 +24,9 @@ use super::hosting::{GroupAnswer, Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
 use super::redis::{logins, process};
 use super::state_file::StateFile;
-use super::{FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, setting, shard_of};
+use super::{
+    FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, WINNER_LABEL, setting, shard_of,
+};
 use crate::config::Config;
 use crate::log::log;
 use crate::resp::Login;
@@ -237,7 +240,6 @@ impl Runner {
     /// Manages the database until `stop` is ready, and a primary has handed over.
     pub(crate) async fn run(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
         let (mut stop, mut is_stopping) = (pin!(stop), false);
-        let mut has_withdrawn = false;
         self.step().await?;
         while !self.manager.has_left(boot_time()) {
             let wait = self.manager.wake_at(boot_time()).since(boot_time());
@@ -260,16 +262,13 @@ impl Runner {
                 () = tokio::time::sleep(wait) => {}
             }
             self.step().await?;
-            // An election that was under way may give it a tenure after the signal.
-            has_withdrawn =
-                is_stopping && self.manager.has_tenure() && (has_withdrawn || self.withdraw());
             if let Some((to, mut status)) = reply {
                 status.warning = self.warning();
                 // The asker may be gone.
                 let _ = to.send(status);
             }
         }
-        // A paused primary goes on: its session has to expire.
+        // A primary that goes on keeps its session until that expires.
         if let Some(hosting) = self
             .backbone
             .hosting
@@ -282,16 +281,12 @@ impl Runner {
         Ok(())
     }
 
-    /// Asks the servers for a handover. Returns whether it could.
-    fn withdraw(&mut self) -> bool {
-        let Some(session) = (self.backbone.session.clone()).filter(|_| !self.backbone.is_paused)
-        else {
-            return false;
-        };
-        let shard = self.handle.shard.clone();
-        self.tasks
-            .spawn(async move { drop(session.withdraw([shard]).await) });
-        true
+    fn withdraw(&mut self) {
+        if let Some(session) = self.backbone.session.clone() {
+            let shard = self.handle.shard.clone();
+            self.tasks
+                .spawn(async move { drop(session.withdraw([shard]).await) });
+        }
     }
 
     fn warning(&self) -> Option<String> {
@@ -303,7 +298,8 @@ impl Runner {
 
     fn look_at_process(&mut self, now: Time) {
         let (pid, looked_at) = &mut self.inputs.process;
-        if now >= *looked_at + REDIS_INTERVAL {
+        let is_late = now >= self.published.borrow().view.checked_at + 2 * REDIS_INTERVAL;
+        if is_late && now >= *looked_at + REDIS_INTERVAL {
             *looked_at = now;
             if pid.borrow().is_some_and(process::is_working) {
                 self.manager.on_work(now);
@@ -336,9 +332,15 @@ impl Runner {
         let (group, contenders) = (detail.group, detail.contenders);
         self.backbone.has_group = true;
         self.manager.on_contact(boot_time());
-        let is_first = setting(&group.spec, FIRST_PRIMARY_LABEL) == Some(self.node.as_str());
+        let node_in = |label| NodeName::new(setting(&group.spec, label)?).ok();
         self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
-        self.manager.on_settings(is_first, self.backbone.is_paused);
+        self.manager.on_settings(SetOptions {
+            first_primary: node_in(FIRST_PRIMARY_LABEL),
+            winner: node_in(WINNER_LABEL),
+            is_paused: self.backbone.is_paused,
+            // A cluster gets its identity with feature level 4, from which there is no way back.
+            allows_links: self.backbone.client.identity().is_some(),
+        });
         self.peers.tasks.retain(|node, (_, task)| {
             let is_gone =
                 contenders.iter().all(|it| it.node != *node) && self.manager.forget_peer(node);
@@ -496,6 +498,7 @@ impl Runner {
                 Output::Report(report) => self.report(report),
                 Output::Release(token, at) => drop(self.leadership(token).map(|it| it.release(at))),
                 Output::Decline(token) => drop(self.leadership(token).map(Leadership::decline)),
+                Output::Withdraw => self.withdraw(),
                 Output::Ask(question) => self.peers.asked.send_modify(|(last, news)| {
                     (*last, *news) = (question, *news + u64::from(question.has_news));
                 }),

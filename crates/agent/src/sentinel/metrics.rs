@@ -10,7 +10,7 @@ use crate::database::{Handle, Published};
 /// A gauge's name after `quorate_database_`, its help, and its value.
 type Gauge = (&'static str, &'static str, fn(&Published) -> u64);
 
-const GAUGES: [Gauge; 10] = [
+const GAUGES: [Gauge; 11] = [
     ("up", "1 while the database answers", |it| {
         it.view.own.role.is_some().into()
     }),
@@ -37,6 +37,16 @@ const GAUGES: [Gauge; 10] = [
                 .serving
                 .as_ref()
                 .is_some_and(|it| it.is_on_promises)
+                .into()
+        },
+    ),
+    (
+        "outlasts_agents",
+        "1 while it is a primary that would go on without any agent",
+        |it| {
+            let serving = it.view.own.serving.as_ref();
+            serving
+                .is_some_and(|serving| serving.outlasts_agents)
                 .into()
         },
     ),

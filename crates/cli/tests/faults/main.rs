@@ -32,6 +32,7 @@ mod op_safeguards;
 mod recover;
 mod redis;
 mod redis_access;
+mod redis_agents_down;
 mod redis_recovery;
 mod redis_serving;
 mod sentinel_port;

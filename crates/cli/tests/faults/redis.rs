@@ -58,7 +58,7 @@ fn fence_refuses_all_that_waited_in_a_frozen_server() {
 }
 
 #[test]
-fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
+fn primary_goes_on_by_promises_until_its_followers_are_gone() {
     if !has_redis() {
         return;
     }
@@ -91,6 +91,7 @@ fn primary_goes_on_by_promises_until_its_followers_agents_are_gone() {
         (set.redis(0, &["set", "k", "1"]) == "OK").then_some(())
     });
     (set.nodes[1].agent, set.nodes[2].agent) = (None, None);
+    (1..3).for_each(|n| drop(set.redis(n, &["replicaof", "127.0.0.1", "0"])));
     eventually("writes stop", || {
         set.redis(0, &["set", "k", "2"])
             .starts_with("READONLY")

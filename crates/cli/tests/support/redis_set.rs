@@ -176,6 +176,15 @@ impl Set {
         self.wait_primary(usize::MAX)
     }
 
+    /// Waits until the primary's fence has links, and returns the primary.
+    pub(crate) fn wait_linked(&self) -> usize {
+        eventually("the primary outlasts the agents", || {
+            let status = self.run(&["status", "db"]);
+            (status.code == 0 && status.out.contains("writes go on if all")).then_some(())
+        });
+        self.wait_primary(usize::MAX)
+    }
+
     pub(crate) fn cli(&self, port: u16, words: &[&str]) -> String {
         let mut command = Command::new("timeout");
         command

@@ -26,6 +26,10 @@ pub(super) struct Database {
     worked_at: Option<Time>,
     /// The last position that this process has seen it at.
     reached: Option<DataPosition>,
+    /// When it was last told to lead.
+    opened_at: Time,
+    /// Whether its fence may have links, by an order that no observation has followed yet.
+    is_given_links: bool,
 }
 
 /// The driver's state, with its last order and when that was given.
@@ -43,6 +47,8 @@ struct Seen {
     observation: Observation,
     ordered_at: Time,
     answered_at: Time,
+    /// When its data was last found changed. It has received none since.
+    changed_at: Time,
     /// Since when it has rejected writes.
     refusing_since: Option<Time>,
 }
@@ -84,6 +90,10 @@ impl Database {
                 stored.begin_following(token);
             }
             Order::Save(_) => stored.begin_saving(&self.last().expect("its tail was found").log),
+            Order::Lead { ref links, .. } => {
+                self.opened_at = now;
+                self.is_given_links |= links.is_some();
+            }
             _ => {}
         }
         self.driver = Driver::Busy(order, now);
@@ -106,13 +116,17 @@ impl Database {
                 if let (Order::Save(tail), true) = (&order, observation.is_tail_saved) {
                     stored.note_saved(tail.range);
                 }
-                self.outage = None;
+                (self.outage, self.is_given_links) = (None, false);
+                let unchanged =
+                    (self.seen.as_ref()).filter(|it| it.observation.log == observation.log);
+                let changed_at = unchanged.map_or(now, |seen| seen.changed_at);
                 let since = self.seen.as_ref().and_then(|seen| seen.refusing_since);
                 self.seen = Some(Seen {
                     refusing_since: observation.refusal.as_ref().map(|_| since.unwrap_or(now)),
                     observation,
                     ordered_at,
                     answered_at: now,
+                    changed_at,
                 });
             }
             Err(outage) => self.outage = Some(outage),
@@ -177,6 +191,29 @@ impl Database {
 
     pub(super) fn has_fence(&self) -> bool {
         self.last().is_some_and(|seen| seen.has_fence)
+    }
+
+    pub(super) fn changed_at(&self) -> Option<Time> {
+        Some(self.seen.as_ref()?.changed_at)
+    }
+
+    /// How far links have extended the fence's deadline, while it has any.
+    pub(super) fn extended_until(&self) -> Option<Time> {
+        self.last()?.link.extended_until
+    }
+
+    /// Whether the fence may stay open beyond the deadline that it was given.
+    pub(super) fn may_extend(&self) -> bool {
+        self.is_given_links || self.extended_until().is_some()
+    }
+
+    /// Whether the last order to lead is certainly no longer in force.
+    pub(super) fn is_demoted(&self) -> bool {
+        let is_replica = |seen: &Seen| {
+            seen.ordered_at > self.opened_at && !seen.observation.role.may_take_writes()
+        };
+        self.seen.as_ref().is_some_and(is_replica)
+            || self.is_dead() && self.checked_at >= self.opened_at
     }
 
     /// The last observation, however old.

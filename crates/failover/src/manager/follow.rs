@@ -35,8 +35,8 @@ impl Manager {
         }
         let token = question.token;
         let may_promise = token > FencingToken::ZERO && token == self.stored.fence;
-        let duration_ms = self.settings.ttl.as_millis().try_into().unwrap_or(u64::MAX);
-        let promise = may_promise.then_some(Promise { token, duration_ms });
+        let promise =
+            (may_promise && !self.is_passed_over()).then(|| Promise::of(token, self.settings.ttl));
         if promise.is_some() {
             self.stored.promise = promise;
             self.promised_until = self.promised_until.max(now + self.settings.ttl);
@@ -61,6 +61,7 @@ impl Manager {
             if (self.stored.promise).is_some_and(|promise| promise.token <= status.stopped) {
                 self.promised_until = Time::ZERO;
             }
+            self.update_link_promise(&status);
             if let Some(lead) = self.tenure.lead_mut() {
                 lead.note_promise(asked_at, &status);
             }
@@ -90,12 +91,18 @@ impl Manager {
         let Some(seen) = self.database.last() else {
             return Order::Observe;
         };
+        if self.keeps_inherited_primary(now) {
+            return Order::Observe;
+        }
         let phase = self.session.poll().map(|poll| poll.phase);
         if self.tenure.is_stopping() || matches!(phase, Some(PollPhase::Parking { .. })) {
             return Order::Park;
         }
         if !self.stored.is_managed {
             return Order::Observe;
+        }
+        if self.is_passed_over() {
+            return Order::Park;
         }
         let Some((leader, serving)) = self.leader(now) else {
             // It stays with its primary: that may be writable by promises.
@@ -141,9 +148,14 @@ impl Manager {
         let joined = self.position(now).unwrap_or_default().token;
         let own = joined.max(self.database.followed());
         matches!(role, Role::Following { .. })
-            && now >= self.promised_until
+            && !self.is_promised(now)
             && !self.options.is_paused
             && (self.session.is_cut_off(now) || self.stored.fence > own)
+    }
+
+    /// Whether a promise of either kind keeps this node from answering a poll.
+    pub(super) fn is_promised(&self, now: Time) -> bool {
+        now < self.promised_until.max(self.link_promised_until())
     }
 
     /// The token of the poll that this node could answer, or zero.
@@ -190,7 +202,7 @@ impl Manager {
         let Some(&Poll { token, phase, .. }) = self.session.poll() else {
             return;
         };
-        let is_promised = now < self.promised_until;
+        let is_promised = self.is_promised(now);
         let primary = self.leader(now).map(|(_, serving)| serving.token);
         if is_promised && primary.is_some_and(|primary| !self.can_replace(now, primary)) {
             return;
@@ -228,6 +240,7 @@ impl Manager {
         }
         let tenure = self.session.end_poll(token).expect("it is open").tenure;
         (self.stored.promise, self.promised_until) = (None, Time::ZERO);
+        self.stored.link_promise = None;
         let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
         answer.detects_loss = is_trusted;
         let report = ReplicaReport::Answer { tenure, answer };

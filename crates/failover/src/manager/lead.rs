@@ -52,30 +52,6 @@ impl Manager {
         }
     }
 
-    /// The agent is to stop. Withdraw from the group if [`has_tenure`](Self::has_tenure), and go on
-    /// until [`has_left`](Self::has_left).
-    pub fn on_leave(&mut self, now: Time) {
-        let since = *self.leaving_since.get_or_insert(now);
-        // A switch that is under way can no longer be declined, so it gets the full time.
-        if let Some(lead) = self.tenure.lead_mut() {
-            lead.extend_handover(since);
-        }
-    }
-
-    /// Whether the agent may exit. A former primary stays until it follows its successor, because
-    /// its peers and clients learn of the handover from it.
-    #[must_use]
-    pub fn has_left(&self, now: Time) -> bool {
-        let Some(since) = self.leaving_since else {
-            return false;
-        };
-        let seen = self.database.current(now);
-        let is_parked = seen.is_some_and(|seen| seen.role == Role::Parked);
-        let is_unreplaced = self.stopped > FencingToken::ZERO && self.leader(now).is_none();
-        let lingers = (is_parked || is_unreplaced) && now < since + 2 * HANDOVER_TIMEOUT;
-        self.options.is_paused || !self.has_tenure() && !lingers
-    }
-
     /// Whether the session holds a tenure that it must not give up yet, as closing it would.
     #[must_use]
     pub fn has_tenure(&self) -> bool {
@@ -91,9 +67,13 @@ impl Manager {
         self.tenure.stop(now, ttl, has_fence, handed_over);
     }
 
+    pub(super) fn safe_until(&self, lead: &Lead) -> Time {
+        lead.safe_until(&self.session, &self.database)
+    }
+
     /// A database without a fence has to be parked before its time is over.
     pub(super) fn writable_until(&self, lead: &Lead) -> Time {
-        let until = lead.safe_until(&self.session);
+        let until = self.safe_until(lead);
         if self.database.has_fence() {
             until
         } else {
@@ -107,12 +87,14 @@ impl Manager {
         let is_down = self.database.is_down(now);
         let seen = self.database.last().filter(|_| !is_down)?;
         let is_primary = matches!(seen.role, Role::Primary | Role::Quiesced);
-        (is_primary && now < lead.safe_until(&self.session)).then(|| Serving {
+        (is_primary && now < self.safe_until(lead)).then(|| Serving {
             token: lead.token(),
             admitted: lead.admitted(assignment),
             ports: self.stored.ports.clone(),
             is_handing_over: lead.handover().is_some(),
             is_on_promises: now >= self.session.lease(lead.token()),
+            linked: self.asks_for_links().then(|| lead.link_promises().nodes()),
+            outlasts_agents: self.outlasts_agent(now),
         })
     }
 
@@ -127,7 +109,12 @@ impl Manager {
         } else if lead.handover().is_some_and(Handover::is_quiescing) {
             Order::Quiesce { until }
         } else {
-            Order::Lead { token, until }
+            let links = self.links(lead);
+            Order::Lead {
+                token,
+                until,
+                links,
+            }
         }
     }
 
@@ -187,6 +174,9 @@ impl Manager {
             return self.release(token, None);
         };
         self.stored.begin_tenure(token, &seen.log);
+        if self.options.winner.is_some() {
+            self.stored.disown_past();
+        }
         // An agent that is elected while it stops needs the full time to hand over.
         self.leaving_since = self.leaving_since.map(|_| now);
         self.tenure.become_leading(token);
@@ -222,26 +212,31 @@ impl Manager {
             .map(|since| since + HANDOVER_TIMEOUT * 3 / 2);
         self.is_member()
             && !follows
+            && !self.is_passed_over()
             && !self.must_be_replaced(now)
             && exit_at.is_none_or(|at| now < at)
     }
 
     /// Whether the tenure has to make way for an election.
     fn must_yield(&self, now: Time, token: FencingToken) -> bool {
-        let is_safe = |lead: &Lead| now < lead.safe_until(&self.session);
+        let is_safe = |lead: &Lead| now < self.safe_until(lead);
         let goes_on = self.tenure.lead().is_some_and(is_safe) || self.session.is_cut_off(now);
         let has_lapsed = self.session.is_lost() && !goes_on;
         has_lapsed || self.can_replace(now, token) || self.must_rejoin(now, token)
     }
 
     /// Whether a primary without a session is to be elected again, which its own answer is enough
-    /// for. That stops writes for a moment, so it waits for a member that needs the servers too.
+    /// for. That stops writes for a moment, so it waits until the servers poll another member too.
     fn must_rejoin(&self, now: Time, token: FencingToken) -> bool {
         let set = self.session.set();
         let needs_servers = |peer: &Status| {
             set.is_some_and(|set| set.member_on(&peer.node).is_some())
                 && !peer.is_cut_off
-                && (peer.polled > token || peer.problem.is_some())
+                && match peer.asked {
+                    // After a restore, the servers end all sessions long before they poll.
+                    Some(asked) => asked > token,
+                    None => peer.polled > token || peer.problem.is_some(),
+                }
         };
         self.polled(now) > token && self.peers.fresh(now).any(needs_servers)
     }

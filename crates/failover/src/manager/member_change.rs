@@ -22,7 +22,7 @@ enum Phase {
     Settling,
     /// The new members have yet to reach the barrier, or the primary has no lease.
     CatchingUp(Barrier),
-    /// The fence is still open on the promise of a member that leaves.
+    /// The fence is still open on the old members' promises, or may be extended by their links.
     Closing(Barrier),
     Confirmed,
 }

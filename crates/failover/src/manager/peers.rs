@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_types::{FencingToken, NodeName, Time};
 
-use crate::status::{Serving, Status};
+use crate::status::{Promise, Serving, Status};
 
 #[derive(Debug, Default)]
 pub(super) struct Peers {
@@ -33,6 +33,9 @@ pub(super) struct News {
     pub(super) lineage_count: usize,
     pub(super) is_healthy: bool,
     pub(super) is_rejoining: bool,
+    pub(super) is_demoted: bool,
+    pub(super) is_leaving: bool,
+    pub(super) link_promise: Option<Promise>,
 }
 
 impl Peers {
@@ -68,6 +71,11 @@ impl Peers {
     /// The answers to questions of the last TTL.
     pub(super) fn fresh(&self, now: Time) -> impl Iterator<Item = &Status> {
         self.fresh_answers(now).map(|answer| &answer.status)
+    }
+
+    /// The last answer of each peer, however old.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Status> {
+        self.answers.values().map(|answer| &answer.status)
     }
 
     pub(super) fn asked_since(&self, since: Time) -> impl Iterator<Item = &Status> {

@@ -10,20 +10,21 @@ use quorate_types::{
 
 use super::database::Database;
 use super::handover::{Handover, Outcome};
+use super::links::LinkPromises;
 use super::member_change::{MemberChange, admitted, next_set};
 use super::peers::Peers;
 use super::session::Session;
 use crate::status::Status;
 
 /// A duration on another clock may be shorter by this part: twice the bound on clock rates.
-const DRIFT_DIVISOR: u32 = 50;
+pub(super) const DRIFT_DIVISOR: u32 = 50;
 
 /// It goes from `Idle` to `Leading` to `Stopping`, and back to `Idle`.
 #[derive(Debug)]
 pub(super) enum Tenure {
     Idle,
     Leading(Box<Lead>),
-    /// The tenure is over, but its database may take writes until the fence closes.
+    /// The tenure is over, but its database may take writes until the fence's deadline.
     Stopping {
         token: FencingToken,
         since: Time,
@@ -45,6 +46,9 @@ pub(super) struct Lead {
     deadline: Time,
     /// Each follower's copy, and until when it answers no poll.
     promises: BTreeMap<NodeName, (DataId, Time)>,
+    links: LinkPromises,
+    /// Whether its agent is to exit, and has asked the servers for a handover.
+    is_withdrawn: bool,
     downtime: Option<Downtime>,
     handover: Option<Handover>,
     change: Option<MemberChange>,
@@ -123,7 +127,7 @@ impl Tenure {
         };
     }
 
-    /// Becomes `Idle` once the database takes no more writes, and returns what to release.
+    /// Becomes `Idle` once no order lets the database take writes, and returns what to release.
     pub(super) fn finish_stopping(
         &mut self,
         now: Time,
@@ -156,10 +160,29 @@ impl Lead {
     pub(super) fn note_promise(&mut self, asked_at: Time, status: &Status) {
         let promise = status.promise.filter(|promise| promise.token == self.token);
         if let (Some(promise), Some(data)) = (promise, status.data) {
-            let duration = Duration::from_millis(promise.duration_ms);
+            let duration = promise.duration();
             let until = asked_at + (duration - duration / DRIFT_DIVISOR);
             self.promises.insert(status.node.clone(), (data, until));
         }
+        self.links.note(self.token, status);
+    }
+
+    pub(super) fn link_promises(&self) -> &LinkPromises {
+        &self.links
+    }
+
+    /// Whether the members are about to change. The fence knows only one list of them, so links do
+    /// not count meanwhile.
+    pub(super) fn is_changing(&self) -> bool {
+        self.change.as_ref().is_some_and(MemberChange::is_imminent)
+    }
+
+    pub(super) fn is_withdrawn(&self) -> bool {
+        self.is_withdrawn
+    }
+
+    pub(super) fn withdraw(&mut self) {
+        self.is_withdrawn = true;
     }
 
     /// Until when too few members of a set can answer a poll.
@@ -175,13 +198,13 @@ impl Lead {
     }
 
     /// Until when nobody else can be elected.
-    pub(super) fn safe_until(&self, session: &Session) -> Time {
+    pub(super) fn safe_until(&self, session: &Session, database: &Database) -> Time {
         let assignment = session.assignment().expect("a leader has one");
         let mut promised = self.promised_until(&assignment.set);
-        let is_imminent = self.change.as_ref().is_some_and(MemberChange::is_imminent);
-        if let Some(next) = next_set(assignment).filter(|_| is_imminent) {
-            promised = promised.min(self.promised_until(next));
-        }
+        promised = match next_set(assignment).filter(|_| self.is_changing()) {
+            Some(next) => promised.min(self.promised_until(next)),
+            None => promised.max(database.extended_until().unwrap_or_default()),
+        };
         session.lease(self.token).max(promised)
     }
 
@@ -225,7 +248,8 @@ impl Lead {
         let Some(next) = next_set(assignment) else {
             return false;
         };
-        let is_covered = self.deadline <= facts.lease.max(self.promised_until(next));
+        let is_covered = self.deadline <= facts.lease.max(self.promised_until(next))
+            && !facts.database.may_extend();
         let change = known.unwrap_or(MemberChange::new(now, assignment.version));
         self.change.insert(change).step(facts, next, is_covered)
     }

@@ -20,13 +20,19 @@ impl Manager {
             position: self.position(now),
             serving: self.serving(now),
             stopped: self.stopped,
+            is_demoted: self.database.is_demoted(),
             polled: self.polled(now),
+            asked: Some(self.session.polled(now)),
+            is_leaving: self.leaving_since.is_some(),
             is_rejoining: now < self.rejoins_until,
             is_cut_off: self.session.is_cut_off(now),
             is_hung: is_down && !self.database.is_dead(),
             is_hidden: last.is_some_and(|seen| seen.is_hidden),
             lineages: self.stored.lineages.clone(),
             promise: None,
+            link_promise: self.stored.link_promise,
+            link_name: last.and_then(|seen| seen.link.name.clone()),
+            version: last.map(|seen| seen.version.clone()).unwrap_or_default(),
             priority: last.map_or(0, |seen| seen.priority),
             attached: last.map_or(0, |seen| seen.attached),
             has_fence: last.is_some_and(|seen| seen.has_fence),
@@ -63,6 +69,7 @@ impl Manager {
         }
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
+            _ if self.is_passed_over() => "an operator has chosen another instance's data",
             _ if self.session.assignment().is_none() => "the servers have given it no replica",
             _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
             _ if !self.is_member() => "it is not a member of the replica set",
@@ -79,12 +86,14 @@ impl Manager {
         }
         if let (Some(lead), Some(_)) = (self.tenure.lead(), self.serving(now)) {
             let address = self.database.last()?.address.clone();
-            return Some((address, lead.safe_until(&self.session)));
+            return Some((address, self.safe_until(lead)));
+        }
+        if let Some(primary) = self.primary_by_links(now) {
+            return Some(primary);
         }
         // Until Quorate manages the set, name the primary that Redis itself replicates from.
         let has_no_members = self.session.set().is_some_and(|set| set.members.is_empty());
-        let is_taken_over =
-            self.stored.is_managed || !(self.options.is_unfounded || has_no_members);
+        let is_taken_over = self.stored.is_managed || !(self.is_unfounded || has_no_members);
         let seen = self.database.current(now).filter(|_| !is_taken_over)?;
         let address = match &seen.role {
             Role::Primary if seen.attached > 0 => &seen.address,

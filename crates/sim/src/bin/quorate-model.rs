@@ -14,16 +14,18 @@ const SUITES: &[(&str, Suite)] = &[
     ("coord", model::coord::sizes::run),
     ("consensus", model::consensus::sizes::run),
     ("sets", model::sets::run),
+    ("links", model::links::run),
+    ("recovery", model::recovery::run),
 ];
 
 /// Explores all states of small models: of the state machine (coord), of the backbone's elections
-/// (consensus), and of the rules of replica sets (sets).
+/// (consensus), of the rules of replica sets (sets), and of managed databases (links, recovery).
 ///
 /// Exits with 1 if an invariant is violated, and prints the shortest trace that leads to it.
 #[derive(Parser)]
 struct Options {
     /// The model to run.
-    #[arg(default_value = "all", value_parser = ["coord", "consensus", "sets", "all"])]
+    #[arg(default_value = "all", value_parser = ["coord", "consensus", "sets", "links", "recovery", "all"])]
     model: String,
     /// Include bigger sizes, which need minutes and gigabytes of memory.
     #[arg(long)]

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use quorate_coord::{Command, NodeSpec, ShardCommand};
-use quorate_failover::{Manager, Order, Outage, Output, Settings, View};
+use quorate_failover::{Manager, Order, Outage, Output, SetOptions, Settings, View};
 use quorate_types::{
     ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
     Time,
@@ -193,6 +193,11 @@ impl World {
     }
 
     fn step(&mut self, at: usize) {
+        let options = SetOptions {
+            first_primary: Some(self.hosts[0].name.clone()),
+            allows_links: self.has_links,
+            ..SetOptions::default()
+        };
         let (now, agent) = (self.hosts[at].time(self.now_ms), self.agent(at));
         if let Some(Session {
             held: Some((_, token, counts)),
@@ -204,7 +209,7 @@ impl World {
                 .manager
                 .on_lease(*token, if *counts { *lease } else { Time::ZERO });
         }
-        agent.manager.on_settings(at == 0, false);
+        agent.manager.on_settings(options);
         for output in agent.manager.step(now) {
             if !matches!(output, Output::Ask(_) | Output::Order(Order::Observe)) {
                 self.trace(|| format!("  n{at} {output:?} {:?}", self.hosts[at].redis.mode));
@@ -257,6 +262,7 @@ impl World {
             }
             Output::Release(token, position) => (token, Report::Released { position }),
             Output::Decline(token) => (token, Report::Declined),
+            Output::Withdraw => unreachable!("no agent is told to stop"),
         };
         if let Some(session) = &mut self.agent(at).session
             && let Some((tenure, ..)) = session.held.clone().filter(|it| it.1 == token)

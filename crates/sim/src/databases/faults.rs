@@ -63,13 +63,14 @@ impl World {
             .unwrap_or(TTL_MS);
         let until_ms = self.now_ms + self.random.u64(..longest_ms);
         let fault = match self.weather {
-            Weather::ServersAway if self.cuts.is_empty() && self.random.u8(..25) == 0 => {
-                [14, 17, 18][self.random.usize(..3)]
+            Weather::ServersAway if self.is_undisturbed() && self.random.u8(..25) == 0 => {
+                [14, 17, 18, 21][self.random.usize(..3 + usize::from(self.has_links))]
             }
             Weather::ServersAway => 0,
             Weather::Switches => 1,
             Weather::Recovering if self.random.u8(..12) == 0 => 19,
             _ if self.random.u8(..20) == 0 => 20,
+            _ if self.random.u8(..15) == 0 => 22,
             _ => self.random.u8(..17),
         };
         self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
@@ -93,11 +94,37 @@ impl World {
             18 => self.stall_without_successors(),
             19 => self.cut_power(until_ms),
             20 => self.crash_synced_primary(until_ms),
+            21 => self.stop_agents(FAULTY_MS.end),
+            22 => self.lead_by_links(),
             _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
             _ => {}
         }
+    }
+
+    fn is_undisturbed(&self) -> bool {
+        let mut agents = self.hosts.iter().filter_map(|host| host.agent.as_ref());
+        self.cuts.is_empty() && agents.all(|agent| agent.frozen_until_ms <= self.now_ms)
+    }
+
+    /// The primary's agent stops, and often all others too.
+    fn stop_agents(&mut self, until_ms: u64) {
+        let (stops_all, primary) = (self.random.bool(), self.writable().next());
+        for at in (0..HOSTS).filter(|at| stops_all || Some(*at) == primary) {
+            self.restart_agent(at, until_ms);
+        }
+        self.count("agents stopped for long");
+    }
+
+    /// Only links keep the primary, when those end and the replicas' agents restart.
+    fn lead_by_links(&mut self) {
+        let Some(primary) = self.writable().next() else {
+            return;
+        };
+        let at_ms = self.now_ms + self.random.u64(TTL_MS..3 * TTL_MS);
+        self.stop_agents(at_ms + 2 * TTL_MS);
+        self.sequel = Some((Sequel::LosesPromisers(primary), at_ms));
     }
 
     fn stop_servers(&mut self, until_ms: u64) {

@@ -1,9 +1,11 @@
 //! A model of Redis' replication, with the fence loaded. A write takes one place of the offset.
 
-use quorate_failover::{Loaded, Log, Observation, Order, Role};
+use std::collections::BTreeMap;
+
+use quorate_failover::{LinkState, Links, Loaded, Log, Observation, Order, Role};
 use quorate_types::Time;
 
-use super::{Weather, World};
+use super::{HOSTS, Weather, World};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -36,13 +38,65 @@ pub(super) struct Redis {
     /// A full sync has dropped its data, but not yet its history.
     pub(super) is_flushed: bool,
     pub(super) deadline: Time,
+    pub(super) fence_links: Option<FenceLinks>,
     pub(super) is_paused: bool,
     /// Its node has left the set, and its agent has yet to park it. `WAIT` must not count it then:
     /// docs/internals/failover.md#what-is-not-promised.
     pub(super) is_stray: bool,
 }
 
+/// What the fence keeps to extend its deadline.
+#[derive(Clone, Debug)]
+pub(super) struct FenceLinks {
+    links: Links,
+    /// The offset at each tick of the last lease.
+    samples: Vec<(Time, usize)>,
+    /// What each replica has acknowledged.
+    acked: BTreeMap<String, usize>,
+    until: Time,
+}
+
 impl Redis {
+    fn set_fence(&mut self, until: Time, links: Option<Links>) {
+        self.fence_links = links.map(|links| match self.fence_links.take() {
+            Some(earlier) => FenceLinks { links, ..earlier },
+            None => FenceLinks {
+                links,
+                samples: Vec::new(),
+                acked: BTreeMap::new(),
+                until: Time::ZERO,
+            },
+        });
+        self.deadline = until.max(self.extended_until().unwrap_or_default());
+    }
+
+    fn extended_until(&self) -> Option<Time> {
+        let fence = self.fence_links.as_ref();
+        Some(fence.filter(|_| self.mode == Mode::Primary)?.until)
+    }
+
+    /// The clients' writes stand in for the fence's requests for acknowledgements.
+    fn extend_deadline(&mut self, now: Time) {
+        let Some(fence) = &mut self.fence_links else {
+            return;
+        };
+        let Links {
+            names,
+            needed,
+            lease,
+        } = &fence.links;
+        let is_covered = |(_, offset): &&(Time, usize)| {
+            let has_more = |name: &&String| fence.acked.get(*name) > Some(offset);
+            names.iter().filter(has_more).count() >= *needed as usize
+        };
+        if let Some((at, _)) = fence.samples.iter().rfind(is_covered) {
+            fence.until = fence.until.max(*at + *lease);
+        }
+        fence.samples.retain(|(at, _)| now < *at + *lease);
+        fence.samples.push((now, self.writes.len()));
+        self.deadline = self.deadline.max(fence.until);
+    }
+
     pub(super) fn takes_writes(&self, now: Time) -> bool {
         self.run > 0 && self.mode == Mode::Primary && now < self.deadline
     }
@@ -87,8 +141,9 @@ impl World {
         }
         match redis.mode {
             Mode::Primary if now >= redis.deadline => redis.mode = Mode::Parked,
+            Mode::Primary => redis.extend_deadline(now),
             Mode::Replica { of, .. } => self.replicate(at, of),
-            _ => {}
+            Mode::Parked => redis.fence_links = None,
         }
     }
 
@@ -161,16 +216,19 @@ impl World {
             self.count("writes confirmed");
         }
         self.hosts[at].redis.writes.extend(writes);
+        if let Some(fence) = &mut self.hosts[of].redis.fence_links {
+            fence.acked.insert(at.to_string(), end);
+        }
     }
 
     /// Does what the driver `redis` does.
     pub(super) fn carry_out(&mut self, at: usize, order: &Order) -> Observation {
         let (id, now) = (self.new_id(), self.hosts[at].time(self.now_ms));
-        let attached = self
-            .hosts
-            .iter()
-            .filter(|it| it.redis.run > 0 && it.redis.follows(at))
-            .count() as u32;
+        let follows = |other: &usize| {
+            let redis = &self.hosts[*other].redis;
+            redis.run > 0 && redis.follows(at)
+        };
+        let replicas = Vec::from_iter((0..HOSTS).filter(follows).map(|at| at.to_string()));
         let redis = &mut self.hosts[at].redis;
         match (order, redis.mode) {
             (Order::Park, _) | (Order::Follow { .. }, Mode::Primary) => {
@@ -188,9 +246,10 @@ impl World {
                     );
                 }
             }
-            (Order::Lead { until, .. }, Mode::Parked) if now < *until => {
+            (Order::Lead { until, links, .. }, Mode::Parked) if now < *until => {
                 (redis.parent, redis.history) = ((redis.history, redis.writes.len()), id);
-                (redis.mode, redis.deadline) = (Mode::Primary, *until);
+                redis.mode = Mode::Primary;
+                redis.set_fence(*until, links.clone());
                 (redis.is_paused, redis.is_flushed, redis.is_stray) = (false, false, false);
                 redis.files = (id, redis.writes.len());
                 if redis.loaded.take().is_some_and(|loaded| loaded.is_synced) {
@@ -198,9 +257,13 @@ impl World {
                 }
                 self.count("promotions");
             }
-            (Order::Lead { until, .. } | Order::Quiesce { until }, Mode::Primary) => {
-                (redis.deadline, redis.is_paused) =
-                    (*until, matches!(order, Order::Quiesce { .. }));
+            (Order::Lead { until, links, .. }, Mode::Primary) => {
+                redis.set_fence(*until, links.clone());
+                redis.is_paused = false;
+            }
+            (Order::Quiesce { until }, Mode::Primary) => {
+                redis.set_fence(*until, None);
+                redis.is_paused = true;
             }
             _ => {}
         }
@@ -228,7 +291,14 @@ impl World {
                 loaded: redis.loaded.clone(),
                 is_empty: redis.writes.is_empty(),
             },
-            attached,
+            attached: replicas.len() as u32,
+            link: LinkState {
+                name: Some(at.to_string()),
+                replicas,
+                is_supported: true,
+                extended_until: redis.extended_until(),
+            },
+            version: Vec::new(),
             priority: 0,
             is_hidden: false,
             has_fence: true,

@@ -8,7 +8,7 @@
 use std::any::Any;
 use std::collections::HashMap;
 use std::fmt::{self, Debug, Display};
-use std::hash::{BuildHasherDefault, Hasher};
+use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
@@ -69,6 +69,16 @@ pub trait Model: Sync {
     fn counts(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
+}
+
+/// The fingerprint of a state from which nothing is left out.
+pub fn fingerprint_of(state: &impl Hash) -> u128 {
+    let half = |salt: u8| {
+        let mut hasher = std::hash::DefaultHasher::new();
+        (salt, state).hash(&mut hasher);
+        u128::from(hasher.finish())
+    };
+    half(0) << 64 | half(1)
 }
 
 /// Limits of an exploration.

@@ -6,10 +6,8 @@
 //! late: a leader hears of the servers' state, and a poll of a node's position, only by actions of
 //! their own.
 
-use std::hash::{Hash, Hasher};
-
 use super::Wanted;
-use super::explorer::{Bounds, Model, Report, explore};
+use super::explorer::{Bounds, Model, Report, explore, fingerprint_of};
 
 const NODES: usize = 4;
 
@@ -365,12 +363,7 @@ impl Model for Sets {
     }
 
     fn fingerprint(&self, state: &SetsState) -> u128 {
-        let half = |salt: u8| {
-            let mut hasher = std::hash::DefaultHasher::new();
-            (salt, state).hash(&mut hasher);
-            u128::from(hasher.finish())
-        };
-        half(0) << 64 | half(1)
+        fingerprint_of(state)
     }
 
     fn invariant(&self, state: &SetsState) -> Result<(), String> {

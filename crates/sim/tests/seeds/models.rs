@@ -1,7 +1,7 @@
 //! The exhaustive checks that take long even in small sizes. `quorate-model` runs bigger ones.
 
 use quorate_sim::model::consensus::sizes;
-use quorate_sim::model::{Wanted, sets};
+use quorate_sim::model::{Wanted, links, recovery, sets};
 
 #[test]
 fn small_sizes_are_exhausted_without_a_violation() {
@@ -31,8 +31,9 @@ fn small_sizes_are_exhausted_without_a_violation() {
 }
 
 #[test]
-fn rules_of_replica_sets_hold_in_every_state() {
-    for report in sets::run(&Wanted::default()) {
+fn rules_of_replica_sets_and_databases_hold_in_every_state() {
+    let all = [sets::run, links::run, recovery::run].map(|run| run(&Wanted::default()));
+    for report in all.into_iter().flatten() {
         assert!(
             report.violation.is_none(),
             "{}: {:?}",
@@ -40,5 +41,31 @@ fn rules_of_replica_sets_hold_in_every_state() {
             report.violation
         );
         assert!(report.is_exhausted, "{}", report.name);
+    }
+}
+
+#[test]
+fn link_promises_and_recoveries_need_each_of_their_rules() {
+    use links::Flaw::*;
+    use recovery::Flaw::*;
+    for flaw in [
+        CountsStrangers,
+        CountsWithoutPromise,
+        CountsOldData,
+        RestartForgets,
+        EndsWithoutDemotion,
+        ChangesUnderLinks,
+    ] {
+        let model = links::Links {
+            acks: 1,
+            has_stranger: true,
+            flaw: Some(flaw),
+        };
+        let report = model.explore();
+        assert!(report.violation.is_some(), "{flaw:?}");
+    }
+    for flaw in [RecoversEarly, EmptyVolumeAnswers, SettingIsProof].map(Some) {
+        let report = recovery::Recovery { flaw }.explore();
+        assert!(report.violation.is_some(), "{flaw:?}");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
-use quorate_agent::database::{PAUSED_LABEL, setting};
+use quorate_agent::database::{PAUSED_LABEL, WINNER_LABEL, setting};
 use quorate_client::api::AgentDetail;
 use quorate_client::{DataPosition, NodeName, RECOVERY_LABEL, ReplicaStatus};
 use quorate_failover::Status;
@@ -41,6 +41,8 @@ struct Report {
     is_paused: bool,
     /// Whether it elects the newest data by itself once all have answered.
     recovers: bool,
+    /// Whether its primary would go on taking writes without any agent.
+    outlasts_agents: bool,
     warnings: Vec<String>,
 }
 
@@ -79,7 +81,7 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
         .count();
     match primary {
         None if rows.iter().any(|it| it.role == "replica") => warnings.push(
-            "no primary has answered, but a replica follows one; it may take writes out of the servers' reach".into(),
+            "no primary has answered, but a replica follows one; it may take writes while its agent is down, or out of the servers' reach".into(),
         ),
         None => warnings.push(format!(
             "no primary has answered; see `quorate why {}`, and if instances are lost for good `quorate accept-loss {}`",
@@ -132,8 +134,17 @@ impl StatusArgs {
                 row
             });
         let replicas: Vec<_> = rows.collect();
+        let of_choice = setting(&group.group.spec, WINNER_LABEL).map(|node| {
+            format!(
+                "all instances but {node} stay parked; `quorate redis elect {0} {node}` makes it the primary, and `quorate redis resume {0}` calls that off",
+                set.name
+            )
+        });
+        let serving = primary.as_ref().and_then(|it| it.serving.as_ref());
         let report = Report {
+            outlasts_agents: serving.is_some_and(|serving| serving.outlasts_agents),
             warnings: [
+                Vec::from_iter(of_choice),
                 of_agents,
                 warnings(&set, &replicas, primary.as_ref(), spec.replicas),
             ]
@@ -164,6 +175,14 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
         "no failover loses a write that `WAIT {}` has confirmed",
         report.wait_replicas
     ))?;
+    if report.replicas.iter().any(|row| row.role == "primary") {
+        output::line(match report.outlasts_agents {
+            true => "writes go on if all agents stop",
+            false => {
+                "writes end a TTL after all agents stop; see docs/internals/failover.md#without-agents"
+            }
+        })?;
+    }
     if !report.recovers {
         output::line(format!(
             "after a power cut it waits for a person; `quorate redis recovery {} automatic` changes that",

@@ -25,6 +25,7 @@ pub(super) enum Event {
     ServersDown,
     PowerCut,
     AgentRestarted,
+    AgentsDown,
     SlowScript,
 }
 
@@ -52,6 +53,7 @@ impl Event {
             Self::ServersDown => "all servers or Sentinels down for 60 s",
             Self::PowerCut => "power cut, with synced files",
             Self::AgentRestarted => "primary's agent or Sentinel restarted",
+            Self::AgentsDown => "all agents or Sentinels down for 10 s",
             Self::SlowScript => "slow script of 3 s",
         }
     }
@@ -109,6 +111,10 @@ impl Event {
             Self::AgentRestarted => {
                 lab.kill(old, Part::Manager);
                 Some(0)
+            }
+            Self::AgentsDown => {
+                (0..NODES).for_each(|at| lab.kill(at, Part::Manager));
+                Some(10)
             }
             Self::SlowScript => {
                 let mut client = open(lab.nodes[old].redis.direct).await?;

@@ -23,6 +23,7 @@ enum Fault {
     FreezeAgent,
     FreezeHost,
     KillAgent,
+    KillAllAgents,
     RestartAgent,
     Isolate,
     CutFromNext,
@@ -33,7 +34,7 @@ enum Fault {
 }
 
 impl Fault {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::KillRedis,
         Self::RestartRedis,
         Self::KillHost,
@@ -42,6 +43,7 @@ impl Fault {
         Self::FreezeAgent,
         Self::FreezeHost,
         Self::KillAgent,
+        Self::KillAllAgents,
         Self::RestartAgent,
         Self::Isolate,
         Self::CutFromNext,
@@ -73,6 +75,7 @@ impl Fault {
             Self::FreezeRedis | Self::FreezeAgent | Self::FreezeHost => parts
                 .iter()
                 .for_each(|it| lab.signal(at, *it, Signal::STOP)),
+            Self::KillAllAgents => (0..NODES).for_each(|at| lab.kill(at, Part::Manager)),
             Self::PowerCut => lab.cut_power(),
             Self::Isolate => lab.isolate(at),
             Self::CutFromNext => lab
