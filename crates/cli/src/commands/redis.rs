@@ -5,11 +5,14 @@ mod import;
 mod ports;
 mod recovery;
 mod status;
+mod winner;
 
 use std::time::{Duration, Instant};
 
-use quorate_agent::database::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, node_of, setting, shard_of};
-use quorate_client::api::{AgentDetail, Done, GroupDetail, GroupView};
+use quorate_agent::database::{
+    FIRST_PRIMARY_LABEL, PAUSED_LABEL, WINNER_LABEL, node_of, setting, shard_of,
+};
+use quorate_client::api::{AgentDetail, Done, GroupDetail};
 use quorate_client::{
     ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
     RECOVERY_LABEL, ReplicaStatus, ShardSpec,
@@ -44,10 +47,14 @@ enum Command {
     Remove(NodeArgs),
     /// Stop replacing a primary that hangs or is down, and stop switching, for manual maintenance.
     Pause(SetArgs),
-    /// End a pause.
+    /// End a pause, or call off `elect` or `restore`.
     Resume(SetArgs),
     /// Choose what happens when too few instances have kept their votes, as after a power cut.
     Recovery(recovery::RecoveryArgs),
+    /// Give a set without a primary the data of one instance, even if others have newer data.
+    Elect(winner::WinnerArgs),
+    /// Stop a set, wait until you have restarted one instance from a backup, and have all copy it.
+    Restore(winner::WinnerArgs),
     /// Print an agent's file for this host, from its `sentinel.conf`.
     Import(import::ImportArgs),
 }
@@ -140,18 +147,18 @@ impl Set {
         found.next().map(|it| it.spec).ok_or_else(|| self.unknown())
     }
 
-    /// Adds or removes one of the labels that hold a set's options.
-    async fn switch_label(
+    /// Sets or removes labels that hold a set's options.
+    async fn set_labels(
         &self,
         client: &Client,
-        group: GroupView,
-        label: &str,
-        is_on: bool,
+        labels: &[(&str, Option<&str>)],
     ) -> anyhow::Result<Done> {
+        let group = self.group(client).await?.group;
         let (mut spec, revision) = (group.spec, Some(group.spec_revision));
-        spec.prefer.retain(|(name, _)| name != label);
-        spec.prefer
-            .extend(is_on.then(|| (label.into(), "true".into())));
+        for (label, value) in labels {
+            spec.prefer.retain(|(name, _)| name != label);
+            (spec.prefer).extend(value.map(|value| ((*label).into(), value.into())));
+        }
         Ok(client.update_group(&self.shard, spec, revision).await?)
     }
 
@@ -238,6 +245,8 @@ impl RedisArgs {
             Command::Pause(args) => pause(context, args, true).await,
             Command::Resume(args) => pause(context, args, false).await,
             Command::Recovery(args) => args.run(context).await,
+            Command::Elect(args) => args.elect(context).await,
+            Command::Restore(args) => args.restore(context).await,
             Command::Import(args) => args.run(),
         }
     }
@@ -504,14 +513,16 @@ async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result<u8> {
 
 async fn pause(context: &Context, args: &SetArgs, is_paused: bool) -> anyhow::Result<u8> {
     let (set, client) = (Set::new(&args.set)?, context.client()?);
-    let group = set.group(&client).await?.group;
+    set.group(&client).await?;
     let what = if is_paused { "pause" } else { "resume" };
     if args.careful.dry_run {
         return context.say(&format!("would {what} `{}`", set.name));
     }
-    let done = set
-        .switch_label(&client, group, PAUSED_LABEL, is_paused)
-        .await?;
+    let labels: &[_] = match is_paused {
+        true => &[(PAUSED_LABEL, Some("true"))],
+        false => &[(PAUSED_LABEL, None), (WINNER_LABEL, None)],
+    };
+    let done = set.set_labels(&client, labels).await?;
     context.done(
         &done,
         &format!("the agents of `{}` {what} within a second", set.name),

@@ -1,6 +1,7 @@
 //! A set of Redis instances comes back by itself after restarts.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 
 use crate::support::audit::recorded;
 use crate::support::redis_set::{Set, has_redis};
@@ -126,4 +127,54 @@ fn primary_with_synced_files_leads_again_after_a_crash_while_a_host_is_off() {
     eventually("the replica follows", || {
         (set.redis(1, &["dbsize"]) == "3").then_some(())
     });
+}
+
+#[test]
+fn operator_names_a_winner_whose_data_is_older() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    set.run(&["elect", "db", "n1"]).hints("redis switch");
+    set.run(&["recovery", "db", "manual"]).ok();
+    await_files(&set, 1);
+    set.nodes[1].redis = None;
+    set.write(0, "newer");
+    cut_power(&mut set);
+    start_all(&mut set);
+    eventually("all have answered", || {
+        let why = set.cluster.run(&["why", "db/0000"]).ok();
+        (why.matches("it answered the poll").count() == 3).then_some(())
+    });
+    set.run(&["elect", "db", "n1"]).ok();
+    assert_eq!(set.wait_well(), 1);
+    (0..3).for_each(|n| assert_eq!(set.redis(n, &["keys", "*"]), "first"));
+    eventually("the newer data is saved", || {
+        let list = set.cluster.run(&["divergence", "list"]).ok();
+        list.contains("n0.db").then_some(())
+    });
+}
+
+#[test]
+fn set_is_restored_from_a_backup_on_a_replica_or_on_its_primary() {
+    for chosen in [1, 0].into_iter().filter(|_| has_redis()) {
+        let mut set = Set::started(3);
+        assert_eq!(set.redis(0, &["save"]), "OK");
+        in_home(&set, 0, "cp dump.rdb ../backup.rdb");
+        set.redis(0, &["flushall"]);
+        set.write(0, "mistake");
+        let words = ["redis", "--timeout", "30s", "restore", "db"];
+        let mut command = set.cluster.quorate(&words);
+        command.arg(format!("n{chosen}")).stderr(Stdio::piped());
+        let mut restore = command.stdin(Stdio::null()).spawn().unwrap();
+        let mut notes = BufReader::new(restore.stderr.take().unwrap()).lines();
+        let note = notes.next().unwrap().unwrap();
+        assert!(note.contains("put the backup"), "{note}");
+        set.nodes[chosen].redis = None;
+        in_home(&set, chosen, "cp ../backup.rdb dump.rdb");
+        set.start_redis(chosen);
+        assert!(restore.wait().unwrap().success(), "{:?}", notes.next());
+        assert_eq!(set.wait_well(), chosen);
+        (0..3).for_each(|n| assert_eq!(set.redis(n, &["keys", "*"]), "first"));
+    }
 }

@@ -7,7 +7,7 @@ use crate::context::Context;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Policy {
-    /// Once all instances have answered, elect the newest data. New sets do that.
+    /// Once all instances have answered, elect the newest data. This is the default for a new set.
     Automatic,
     /// Wait for `quorate accept-loss`.
     Manual,
@@ -24,7 +24,7 @@ pub(super) struct RecoveryArgs {
 impl RecoveryArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (set, client) = (Set::new(&self.set.set)?, context.client()?);
-        let group = set.group(&client).await?.group;
+        set.group(&client).await?;
         let what = match self.policy {
             Policy::Automatic => "recover by itself",
             Policy::Manual => "wait for `quorate accept-loss`",
@@ -33,10 +33,8 @@ impl RecoveryArgs {
         if self.set.careful.dry_run {
             return context.say(&format!("would let `{}` {what}", set.name));
         }
-        let is_on = self.policy == Policy::Automatic;
-        let done = set
-            .switch_label(&client, group, RECOVERY_LABEL, is_on)
-            .await?;
+        let value = (self.policy == Policy::Automatic).then_some("true");
+        let done = set.set_labels(&client, &[(RECOVERY_LABEL, value)]).await?;
         context.done(&done, &format!("`{}` will {what}", set.name))
     }
 }
