@@ -31,6 +31,14 @@ const FILES_RESERVED: u64 = 256;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// Only agents may ask for a status, since that makes promises which hold a failover back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caller {
+    MayBeAgent,
+    /// It has no TLS, although the agents have.
+    Application,
+}
+
 /// What all connections share.
 struct Port {
     config: SentinelConfig,
@@ -96,22 +104,25 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
         };
         let port = Arc::clone(&port);
         tokio::spawn(async move {
-            if let Ok(Ok(stream)) = timeout(CLIENT_TIMEOUT, secure(&port, stream)).await {
-                client::serve(&port, id, Connection::new(stream)).await;
+            if let Ok(Ok((stream, caller))) = timeout(CLIENT_TIMEOUT, secure(&port, stream)).await {
+                client::serve(&port, id, Connection::new(stream), caller).await;
             }
             drop(place);
         });
     }
 }
 
-async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
+async fn secure(port: &Port, stream: TcpStream) -> io::Result<(Box<dyn Stream>, Caller)> {
     stream.set_nodelay(true)?;
     // Subscribers send nothing, so only TCP keep-alive detects a dead one.
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
     rustix::net::sockopt::set_tcp_keepidle(&stream, Duration::from_secs(60))?;
     let Some(files) = &port.config.tls else {
-        return Ok(Box::new(stream));
+        return Ok((Box::new(stream), Caller::MayBeAgent));
     };
+    if port.config.allow_plaintext && !begins_handshake(&stream).await? {
+        return Ok((Box::new(stream), Caller::Application));
+    }
     // A signature takes milliseconds of the thread that extends the fences. Begin only one
     // between two turns of the other tasks.
     stream.readable().await?;
@@ -119,5 +130,13 @@ async fn secure(port: &Port, stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     tokio::task::yield_now().await;
     drop(turn);
     let acceptor = files.acceptor(port.config.require_client_cert)?;
-    Ok(Box::new(acceptor.accept(stream).await?))
+    Ok((Box::new(acceptor.accept(stream).await?), Caller::MayBeAgent))
+}
+
+/// A client's first TLS record is a handshake, whose type begins no request of Redis' protocol.
+async fn begins_handshake(stream: &TcpStream) -> io::Result<bool> {
+    const HANDSHAKE: u8 = 22;
+    let mut first = [0];
+    stream.peek(&mut first).await?;
+    Ok(first == [HANDSHAKE])
 }

@@ -86,6 +86,9 @@ pub(crate) struct SentinelConfig {
     pub(crate) tls: Option<TlsFiles>,
     #[serde(default)]
     pub(crate) require_client_cert: bool,
+    /// With `tls`, clients may also connect without it. Agents may not.
+    #[serde(default)]
+    pub(crate) allow_plaintext: bool,
     pub(crate) metrics_listen: Option<SocketAddr>,
     /// The other agents' ports, for clients that ask before the servers have named any.
     #[serde(default)]

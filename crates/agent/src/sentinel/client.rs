@@ -9,7 +9,7 @@ use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::events::Event;
-use super::{CLIENT_TIMEOUT, Port, queries};
+use super::{CLIENT_TIMEOUT, Caller, Port, queries};
 use crate::resp::{Connection, Frame, Reply, text_of};
 
 /// Channels and patterns of one client, and the bytes of each.
@@ -21,6 +21,7 @@ pub(super) const VERSION: &str = "7.0.0";
 struct Client<'a> {
     port: &'a Port,
     id: i64,
+    caller: Caller,
     is_logged_in: bool,
     is_resp3: bool,
     channels: BTreeSet<String>,
@@ -30,10 +31,11 @@ struct Client<'a> {
 }
 
 /// Serves a client until it leaves or misbehaves.
-pub(super) async fn serve(port: &Port, id: i64, mut connection: Connection) {
+pub(super) async fn serve(port: &Port, id: i64, mut connection: Connection, caller: Caller) {
     let mut client = Client {
         port,
         id,
+        caller,
         is_logged_in: port.config.password.is_none(),
         is_resp3: false,
         channels: BTreeSet::new(),
@@ -100,6 +102,9 @@ impl Client<'_> {
             ("ping", []) => Ok(Reply::Status("PONG".into())),
             ("ping" | "echo", [text]) => Ok(Reply::text(text)),
             ("client", [what, ..]) => self.about_itself(&what.to_ascii_lowercase()),
+            ("quorate.status", _) if self.caller == Caller::Application => {
+                Err(Reply::error("NOPERM this command needs TLS"))
+            }
             (name, arguments) => queries::answer(self.port, name, arguments).await,
         };
         vec![reply.unwrap_or_else(|error| error)]
