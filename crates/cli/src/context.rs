@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use quorate_agent::resp::Login;
 use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, TlsFiles};
 use quorate_types::{ClusterIdentity, GroupName, NodeName};
 use serde::Serialize;
@@ -12,6 +13,7 @@ use serde::Serialize;
 use crate::certificate;
 use crate::exit::{Code, Failure};
 use crate::flags::{Careful, DEFAULT_ENDPOINT, Global};
+use crate::host::{Profile, StateDir};
 use crate::input::{self, List};
 use crate::output::{self, Format};
 
@@ -39,6 +41,10 @@ impl Certificates {
 pub(crate) struct Context {
     global: Global,
     endpoints: Vec<String>,
+    /// For the agents' Sentinel ports, where no flag says otherwise.
+    port_login: Login,
+    /// Why this host's profile, which would name the servers, cannot be used.
+    profile_error: Option<String>,
 }
 
 impl Context {
@@ -46,7 +52,46 @@ impl Context {
         Self {
             endpoints: List::all(&global.endpoints),
             global,
+            port_login: Login::default(),
+            profile_error: None,
         }
+    }
+
+    /// On a host of `quorate redis run`, uses its servers, unless the command line names others.
+    pub(crate) fn with_host_defaults(mut self) -> Self {
+        if !self.named_endpoints().is_empty() || self.has_certificates() {
+            return self;
+        }
+        let profile = self.state_dir().profile().map_err(anyhow::Error::from);
+        match profile.and_then(|found| found.map(|own| self.on_host(&own)).transpose()) {
+            Ok(on_host) => return on_host.unwrap_or(self),
+            Err(error) => self.profile_error = Some(format!("{error:#}")),
+        }
+        self
+    }
+
+    /// The same options, with the servers and certificates of this host.
+    pub(crate) fn on_host(&self, profile: &Profile) -> anyhow::Result<Self> {
+        let directory = self.state_dir();
+        Ok(Self {
+            global: Global {
+                cacert: Some(directory.ca()),
+                cert: Some(directory.identity()),
+                key: Some(directory.identity()),
+                ..self.global.clone()
+            },
+            endpoints: profile.endpoints.clone(),
+            port_login: profile.sentinel.clone().try_into()?,
+            profile_error: None,
+        })
+    }
+
+    pub(crate) fn state_dir(&self) -> StateDir {
+        StateDir::new(&self.global.state_dir)
+    }
+
+    pub(crate) fn port_login(&self) -> &Login {
+        &self.port_login
     }
 
     pub(crate) fn format(&self) -> Format {
@@ -99,6 +144,11 @@ impl Context {
 
     /// A client of these endpoints, with the global cluster, certificates, user and timeout.
     pub(crate) fn client_of(&self, endpoints: &[String]) -> anyhow::Result<Client> {
+        if let Some(why) = &self.profile_error {
+            let hint =
+                "run it as the user of `quorate redis run`, usually root, or give --endpoints";
+            return Err(Failure::usage(why).with_hint(hint).into());
+        }
         let client = self.client_with(endpoints, Certificates::default())?;
         Ok(self.as_user(self.of_cluster(client)))
     }

@@ -45,6 +45,15 @@ pub(crate) struct Global {
     /// Password of that user. Prefer QUORATE_PASSWORD: others can see command lines.
     #[arg(long = "password", global = true, value_name = "PASSWORD")]
     pub(crate) as_password: Option<String>,
+    /// The directory of `quorate redis run`. If it exists, it replaces the default of --endpoints,
+    /// and supplies the certificates.
+    #[arg(
+        long,
+        global = true,
+        default_value = "/var/lib/quorate-redis",
+        value_name = "DIR"
+    )]
+    pub(crate) state_dir: PathBuf,
     /// Time limit of the command, such as `500ms` or `10s`.
     #[arg(long, global = true, default_value = "10s", value_parser = duration, value_name = "TIME")]
     pub(crate) timeout: Duration,

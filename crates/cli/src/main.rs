@@ -14,9 +14,11 @@ mod commands;
 mod context;
 mod demo;
 mod exit;
+mod files;
 mod flags;
 mod help;
 mod hint;
+mod host;
 mod input;
 mod logging;
 mod output;
@@ -42,7 +44,11 @@ const ERROR_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn main() -> ExitCode {
     let cli = args::parse();
-    let is_service = matches!(cli.command, Command::Server(_) | Command::Agent(_));
+    let is_service = match &cli.command {
+        Command::Server(_) | Command::Agent(_) => true,
+        Command::Redis(redis) => redis.is_service(),
+        _ => false,
+    };
     let is_holder = match &cli.command {
         Command::Contend(_) | Command::Lock(_) => true,
         Command::Lease(lease) => lease.is_keep_alive(),
@@ -85,7 +91,11 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Command::Version => commands::version::run(cli.global.output),
         Command::DemoCheck(check) => check.run(),
         Command::Bench(bench) => bench.run(&Context::new(cli.global)),
-        command => start(&Context::new(cli.global), &command),
+        // These run servers of their own.
+        command @ (Command::Server(_) | Command::Dev(_) | Command::Demo(_)) => {
+            start(&Context::new(cli.global), &command)
+        }
+        command => start(&Context::new(cli.global).with_host_defaults(), &command),
     }
 }
 

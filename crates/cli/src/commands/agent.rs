@@ -33,60 +33,75 @@ pub(crate) struct AgentArgs {
 impl AgentArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = read_config(&self.config)?;
-        for warning in config.warnings() {
-            crate::output::note(format!("warning: {warning}"));
-        }
         if self.check_config {
-            self.check_programs(&config)?;
+            warn_about(&config);
+            check_programs(&self.config, &config)?;
             let path = self.config.display();
             return context.say(&format!("`{path}` is valid, for node {}", config.node));
         }
         // The agent reports trouble with its sessions itself, but not with tails or certificates.
         let filter = "quorate_client::divergence=warn,quorate_client::client=warn";
         let _log = crate::logging::start(filter, Default::default())?;
-        let mut stops = StopSignals::listen()?;
-        let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
-        let (current, config) = watch::channel(Arc::new(config));
-        let mut code = 0;
-        let stop = async {
-            loop {
-                tokio::select! {
-                    stopped = stops.next() => return code = stopped,
-                    _ = hangups.recv() => {
-                        let news = match self.reload(&current) {
-                            Ok(()) => format!("reloaded `{}`", self.config.display()),
-                            Err(error) => format!("warning: the old configuration stays: {error:#}"),
-                        };
-                        quorate_agent::log(&news);
-                    }
-                }
-            }
-        };
-        match quorate_agent::serve(&context.client()?, config, self.ttl, stop).await {
-            Ok(()) => Ok(code),
-            Err(AgentError::Refused(error)) => Err(error.into()),
-            Err(error) => Err(error.into()),
-        }
+        let read = || read_config(&self.config);
+        serve(context, config, self.ttl, &self.config, read).await
     }
+}
 
-    fn reload(&self, current: &watch::Sender<Arc<Config>>) -> anyhow::Result<()> {
-        let next = read_config(&self.config)?;
+/// Runs an agent until a signal stops it. At SIGHUP, `read` reads the file at `path` again.
+pub(crate) async fn serve(
+    context: &Context,
+    config: Config,
+    ttl: Duration,
+    path: &Path,
+    read: impl Fn() -> Result<Config, Failure>,
+) -> anyhow::Result<u8> {
+    warn_about(&config);
+    let mut stops = StopSignals::listen()?;
+    let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
+    let (current, config) = watch::channel(Arc::new(config));
+    let reload = || -> anyhow::Result<()> {
+        let next = read()?;
         current.borrow().check_reload(&next)?;
-        self.check_programs(&next)?;
+        check_programs(path, &next)?;
         current.send_replace(Arc::new(next));
         Ok(())
-    }
-
-    fn check_programs(&self, config: &Config) -> anyhow::Result<()> {
-        let path = self.config.display();
-        let missing: BTreeSet<_> = config.programs().filter(|it| !is_program(it)).collect();
-        if missing.is_empty() {
-            return Ok(());
+    };
+    let mut code = 0;
+    let stop = async {
+        loop {
+            tokio::select! {
+                stopped = stops.next() => return code = stopped,
+                _ = hangups.recv() => {
+                    let news = match reload() {
+                        Ok(()) => format!("reloaded `{}`", path.display()),
+                        Err(error) => format!("warning: the old configuration stays: {error:#}"),
+                    };
+                    quorate_agent::log(&news);
+                }
+            }
         }
-        let failure = Failure::usage(format!("`{path}`: cannot run {missing:?}"));
-        let hint = "write each command as separate words, the first of them a program";
-        Err(failure.with_hint(hint).into())
+    };
+    match quorate_agent::serve(&context.client()?, config, ttl, stop).await {
+        Ok(()) => Ok(code),
+        Err(AgentError::Refused(error)) => Err(error.into()),
+        Err(error) => Err(error.into()),
     }
+}
+
+fn warn_about(config: &Config) {
+    for warning in config.warnings() {
+        crate::output::note(format!("warning: {warning}"));
+    }
+}
+
+fn check_programs(path: &Path, config: &Config) -> anyhow::Result<()> {
+    let missing: BTreeSet<_> = config.programs().filter(|it| !is_program(it)).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let failure = Failure::usage(format!("`{}`: cannot run {missing:?}", path.display()));
+    let hint = "write each command as separate words, the first of them a program";
+    Err(failure.with_hint(hint).into())
 }
 
 fn is_program(word: &str) -> bool {

@@ -1,9 +1,12 @@
 //! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes
 //! are agents (docs/guides/redis.md).
 
+pub(crate) mod fence;
 mod import;
+mod init;
 mod ports;
 mod recovery;
+mod run;
 mod status;
 mod winner;
 
@@ -35,6 +38,12 @@ pub(crate) struct RedisArgs {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Command {
+    /// Write the file for `run`, from the names of three hosts or from a `sentinel.conf`.
+    Init(init::InitArgs),
+    /// Manage this host's Redis, in place of its Sentinel. It needs no other servers.
+    Run(run::RunArgs),
+    /// Install the module that stops a replaced primary's writes, and print its `loadmodule` line.
+    Fence(fence::FenceArgs),
     /// Put a set under Quorate. Start its agents first, and stop its Sentinels.
     Create(CreateArgs),
     /// Show each replica's role, lag and fence. Exits with 1 if anything needs attention.
@@ -235,8 +244,15 @@ fn check_agent(agents: &[AgentDetail], node: &NodeName) -> anyhow::Result<()> {
 }
 
 impl RedisArgs {
+    pub(crate) fn is_service(&self) -> bool {
+        matches!(self.command, Command::Run(_))
+    }
+
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         match &self.command {
+            Command::Init(args) => args.run(context),
+            Command::Run(args) => args.run(context).await,
+            Command::Fence(args) => args.run(context),
             Command::Create(args) => create(context, args).await,
             Command::Status(args) => args.run(context).await,
             Command::Switch(args) => switch(context, args).await,
@@ -344,7 +360,7 @@ async fn await_promotion(
     let why = loop {
         let group = set.group(&client).await?;
         let is_elected = group.group.state.leader() == Some(node);
-        match args.ports.ask(set, &group, &replica).await {
+        match args.ports.ask(context, set, &group, &replica).await {
             Ok(status) if status.serving.is_some() => return Ok(()),
             _ if !is_elected => break "it has lost its tenure again".into(),
             Err(why) => {

@@ -164,15 +164,7 @@ impl ServerArgs {
         let log = crate::logging::start(&config.log_filter, format)?;
         // Read early: after a package upgrade, `/proc/self/exe` names a deleted file.
         let program = std::env::current_exe();
-        let files = getrlimit(Resource::Nofile);
-        let current = files.maximum;
-        if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, ..files }) {
-            tracing::warn!(%error, "cannot raise the limit of open files");
-        }
-        // Otherwise khugepaged merges partly freed memory into huge pages, and idle servers grow.
-        if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
-            tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
-        }
+        tune_process();
         // Before the join, which can take seconds: by default SIGHUP ends a process.
         let mut hangup = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
         if !config.join.is_empty() && !join::is_founder(&config, context).await? {
@@ -278,6 +270,19 @@ impl ServerArgs {
             log_filter: self.log_filter,
             log_json: self.log_json,
         }
+    }
+}
+
+/// Prepares the process for running a server.
+pub(crate) fn tune_process() {
+    let files = getrlimit(Resource::Nofile);
+    let current = files.maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current, ..files }) {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+    // Otherwise khugepaged merges partly freed memory into huge pages, and idle servers grow.
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::warn!(%error, "cannot turn off transparent huge pages: memory use may be higher");
     }
 }
 

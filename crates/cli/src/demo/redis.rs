@@ -58,8 +58,7 @@ pub(crate) struct RedisArgs {
     /// The program of Redis or Valkey.
     #[arg(long, value_name = "FILE", default_value = "redis-server")]
     redis_server: PathBuf,
-    /// Path of the fence module; by default it is looked for beside this program and in
-    /// /usr/lib/quorate.
+    /// Path of the fence module; by default the one that this program carries.
     #[arg(long, value_name = "FILE")]
     module: Option<PathBuf>,
     /// Print JSON at the end; progress goes to standard error.
@@ -75,38 +74,24 @@ struct Run {
     findings: Findings,
 }
 
-fn find_module() -> Option<PathBuf> {
-    let program = std::env::current_exe().ok()?;
-    // Cargo leaves the library of a dependency in `deps`.
-    let directories = [
-        &program.with_file_name("deps"),
-        program.parent()?,
-        Path::new("/usr/lib/quorate"),
-    ];
-    let mut paths = directories
-        .into_iter()
-        .map(|it| it.join(quorate_fence::FILE_NAME));
-    paths.find(|it| it.is_file())
-}
-
 impl RedisArgs {
-    fn programs(&self) -> anyhow::Result<Programs> {
+    fn programs(&self, directory: &Path) -> anyhow::Result<Programs> {
         let version = Command::new(&self.redis_server).arg("--version").output().map_err(|error| {
             Failure::usage(format!("run `{}`: {error}", self.redis_server.display()))
                 .with_hint("install Redis 7 or later, as by `sudo apt install redis-server`, or name it or Valkey by --redis-server")
         })?;
         let version = String::from_utf8_lossy(&version.stdout);
         output::note(version.split(" sha=").next().unwrap_or_default());
-        let module = self
-            .module
-            .clone()
-            .or_else(find_module)
-            .and_then(|it| it.canonicalize().ok());
-        let module = module.ok_or_else(|| {
-            Failure::usage(format!("cannot find `{}`", quorate_fence::FILE_NAME)).with_hint(
-                "build it by `cargo build --release -p quorate-fence`, and name it by --module",
-            )
-        })?;
+        let module = match &self.module {
+            Some(path) => {
+                (path.canonicalize()).map_err(|error| Failure::unreadable(path, error))?
+            }
+            None => {
+                let path = directory.join(quorate_fence::FILE_NAME);
+                crate::commands::redis::fence::write_module(&path)?;
+                path
+            }
+        };
         Ok(Programs {
             redis: self.redis_server.clone(),
             module,
@@ -114,9 +99,9 @@ impl RedisArgs {
     }
 
     pub(crate) async fn run(&self) -> anyhow::Result<u8> {
-        let programs = self.programs()?;
         let directory = tempfile::Builder::new().prefix("quorate-demo-").tempdir();
         let directory = directory.context("make a temporary directory")?;
+        let programs = self.programs(directory.path())?;
         let mut signals = StopSignals::listen()?;
         // A signal drops the labs, which kills all processes.
         let outcome = tokio::select! {

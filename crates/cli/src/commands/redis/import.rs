@@ -23,13 +23,13 @@ const UNSUPPORTED: [&str; 6] = [
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ImportArgs {
     /// This host's `sentinel.conf`, as Sentinel has rewritten it.
-    file: PathBuf,
+    pub(super) file: PathBuf,
     /// The agent's name.
     #[arg(long, value_name = "NAME")]
-    node: String,
+    pub(super) node: String,
     /// This host's Redis, as `SET=HOST:PORT`, where the file does not show which it is.
     #[arg(long, value_name = "SET=ADDRESS", value_parser = input::pairs)]
-    redis: Vec<input::List<(String, String)>>,
+    pub(super) redis: Vec<input::List<(String, String)>>,
 }
 
 #[derive(Default)]
@@ -231,7 +231,8 @@ impl ImportArgs {
         }
     }
 
-    pub(super) fn run(&self) -> anyhow::Result<u8> {
+    /// The text of the agent's file. Warnings go to standard error.
+    pub(super) fn agent_file(&self) -> Result<String, Failure> {
         let wrong = |why: String| Failure::usage(format!("`{}`: {why}", self.file.display()));
         let text = input::read_text(&self.file).map_err(|error| wrong(error.to_string()))?;
         let file = SentinelFile::parse(&text).map_err(wrong)?;
@@ -272,7 +273,11 @@ impl ImportArgs {
         let mut agent = table([("node", Some(self.node.as_str()))]);
         agent.insert("sentinel".into(), file.port(&own_host).into());
         agent.insert("databases".into(), databases.into());
-        output::print(&format!("{notes}\n{agent}")).map(|()| 0)
+        Ok(format!("{notes}\n{agent}"))
+    }
+
+    pub(super) fn run(&self) -> anyhow::Result<u8> {
+        output::print(&self.agent_file()?).map(|()| 0)
     }
 }
 

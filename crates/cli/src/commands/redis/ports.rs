@@ -10,6 +10,7 @@ use quorate_client::{NodeName, ReplicaStatus};
 use quorate_failover::{Question, Status};
 
 use super::Set;
+use crate::context::Context;
 
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -33,20 +34,23 @@ pub(super) struct PortArgs {
 }
 
 impl PortArgs {
-    fn login(&self) -> Login {
+    fn login(&self, context: &Context) -> Login {
+        let default = context.port_login().clone();
         let (cert, key) = (self.sentinel_cert.clone(), self.sentinel_key.clone());
         Login {
-            user: self.sentinel_user.clone(),
-            password: self.sentinel_password.clone(),
+            user: self.sentinel_user.clone().or(default.user),
+            password: self.sentinel_password.clone().or(default.password),
             tls: self
                 .sentinel_ca
                 .clone()
-                .map(|ca| TlsFiles { ca, cert, key }),
+                .map(|ca| TlsFiles { ca, cert, key })
+                .or(default.tls),
         }
     }
 
     pub(super) async fn ask(
         &self,
+        context: &Context,
         set: &Set,
         group: &GroupDetail,
         (node, status): &(NodeName, ReplicaStatus),
@@ -63,7 +67,7 @@ impl PortArgs {
         };
         let asked = async {
             ask(
-                &mut open_port(url, &self.login()).await?,
+                &mut open_port(url, &self.login(context)).await?,
                 &set.name,
                 Question::default(),
             )

@@ -114,7 +114,12 @@ impl StatusArgs {
         let (group, spec) = (set.group(&client).await?, set.spec(&client).await?);
         let mut nodes = set.replicas(&client).await?;
         nodes.sort_by(|a, b| a.0.cmp(&b.0));
-        let answers = join_all(nodes.iter().map(|it| self.ports.ask(&set, &group, it))).await;
+        let answers = join_all(
+            nodes
+                .iter()
+                .map(|it| self.ports.ask(context, &set, &group, it)),
+        )
+        .await;
         let primary = answers
             .iter()
             .flatten()
@@ -198,7 +203,8 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
     if report.replicas.iter().any(|it| it.has_fence == Some(false)) {
         output::line(
             "without the fence, a primary goes on taking writes beside its successor while its agent is dead or frozen, and for a moment \
-             after it was frozen itself; they are lost. If it restarts without `replicaof 127.0.0.1 0`, its replicas may copy its empty data",
+             after it was frozen itself; they are lost. If it restarts without `replicaof 127.0.0.1 0`, its replicas may copy its empty data. \
+             `quorate redis fence` installs it",
         )?;
     }
     report
