@@ -31,12 +31,15 @@ fail() {
     exit 1
 }
 
+declare -A pids
+
 # Runs the unit's ExecStart as its user.
 run_server() {
     local unit=/lib/systemd/system/quorate.service command
     [ -e "$unit" ] || unit=/usr/lib/systemd/system/quorate.service
     command="$(sed -n 's/^ExecStart=//p' "$unit")"
-    runuser -u quorate -- ${command//server.toml/$1.toml} >"/$1.log" 2>&1 &
+    setpriv --reuid quorate --regid quorate --init-groups ${command//server.toml/$1.toml} >"/$1.log" 2>&1 &
+    pids[$1]=$!
 }
 
 echo "== install"
@@ -52,6 +55,14 @@ fi
     fail "the agent has no unit"
 sed -e 's|^# node|node|' -e 's|"systemctl"|"true"|' /etc/quorate/agent.toml >/agent.toml
 quorate agent --check-config --config /agent.toml
+
+[ -x /usr/lib/quorate/libquorate_fence.so ] || fail "the fence is missing"
+[ -e /lib/systemd/system/quorate-redis.service ] || [ -e /usr/lib/systemd/system/quorate-redis.service ] ||
+    fail "redis run has no unit"
+quorate redis init cache --hosts a,b,c >/dev/null
+for file in agent redis; do
+    [ "$(stat -c %a "/etc/quorate/$file.toml")" = 600 ] || fail "$file.toml is not private"
+done
 
 echo "== edit one file, and start three servers"
 base=$((12000 + RANDOM % 7000))
@@ -79,8 +90,8 @@ echo "# mine" >>/etc/quorate/server.toml
 dpkg --install --force-confold "$newer" >/dev/null
 grep -q "^# mine" /etc/quorate/server.toml || fail "the configuration was replaced"
 for n in 1 2 3; do
-    pkill --full --signal TERM "quorate/s$n.toml"
-    while pgrep --full "quorate/s$n.toml" >/dev/null; do sleep 0.05; done
+    kill "${pids[s$n]}"
+    wait "${pids[s$n]}"
     run_server "s$n"
     for _ in $(seq 100); do
         curl -fsS "http://127.0.0.1:$((base + n))/readyz" >/dev/null 2>&1 && break
