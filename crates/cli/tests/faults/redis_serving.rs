@@ -5,9 +5,10 @@ use std::net::TcpStream;
 
 use rustix::process::Signal;
 
+use crate::snapshots::server_options;
 use crate::support::access::fed;
 use crate::support::redis_set::{Set, has_redis, module};
-use crate::support::{eventually, run};
+use crate::support::{eventually, quorate, run};
 
 fn await_write(set: &Set, n: usize) {
     eventually("it takes writes", || {
@@ -198,4 +199,48 @@ fn replica_that_cannot_sync_keeps_no_other_out_of_a_new_set() {
         set.redis(2, &["role"]).contains("connected").then_some(())
     });
     set.write(0, "confirmed");
+}
+
+#[test]
+fn primary_goes_on_while_restored_servers_wait() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    let file = set.cluster.directory().join("saved");
+    let file = file.to_str().unwrap();
+    set.cluster.run(&["snapshot", "save", file]).ok();
+    set.cluster.kill_server(0);
+    let mut restored = set.cluster.moved();
+    let mut restore = quorate();
+    restore.args(["snapshot", "restore", file, "--ttl-longest", "12s"]);
+    run(restore.args(server_options(&restored, 0))).ok();
+    // A replica that lags has a problem, but that is no reason to stop.
+    set.redis(2, &["client", "pause", "8000", "write"]);
+    restored.start_server(0);
+    restored.wait_ready();
+    eventually("the wait is nearly over", || {
+        assert_eq!(set.redis(0, &["set", "k", "1"]), "OK");
+        let status = restored.run(&["status"]).out;
+        let (_, left) = status.split_once("no holder for about ")?;
+        (left.split(' ').next()?.parse::<u32>().ok()? <= 5).then_some(())
+    });
+    assert_eq!(set.redis(set.wait_well(), &["get", "k"]), "1");
+}
+
+#[test]
+fn older_instance_takes_over_from_a_newer_one() {
+    let Some(newer) = std::env::var_os("REDIS_NEWER").filter(|_| has_redis()) else {
+        return eprintln!("SKIPPED: REDIS_NEWER names no server that is newer than redis-server");
+    };
+    let mut set = Set::started(3);
+    for n in [1, 0] {
+        set.start_program(n, &newer);
+        set.wait_well();
+    }
+    eventually("the old one leads", || {
+        (set.wait_primary(usize::MAX) == 2).then_some(())
+    });
+    set.wait_well();
+    set.write(2, "last");
 }

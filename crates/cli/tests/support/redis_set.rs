@@ -1,5 +1,6 @@
 //! Starts real Redis servers and their agents for tests.
 
+use std::ffi::OsStr;
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::Command;
@@ -95,10 +96,14 @@ impl Set {
     }
 
     pub(crate) fn start_redis(&mut self, n: usize) {
+        self.start_program(n, "redis-server".as_ref());
+    }
+
+    pub(crate) fn start_program(&mut self, n: usize, program: &OsStr) {
         let node = &mut self.nodes[n];
         node.redis = None;
         node.redis = Some(Process::spawn(
-            Command::new("redis-server")
+            Command::new(program)
                 .arg("redis.conf")
                 .current_dir(&node.home),
         ));

@@ -241,6 +241,8 @@ impl Manager {
         let tenure = self.session.end_poll(token).expect("it is open").tenure;
         (self.stored.promise, self.promised_until) = (None, Time::ZERO);
         self.stored.link_promise = None;
+        // After a restore, the poll needs the other answers too.
+        self.rejoins_until = self.rejoins_until.min(now + ANSWER_TIME);
         let mut answer = PollAnswer::of_copy(data, position, self.stored.confirmed);
         answer.detects_loss = is_trusted;
         let report = ReplicaReport::Answer { tenure, answer };

@@ -98,7 +98,10 @@ impl<'a> Choice<'a> {
 
     async fn status(&self, group: &GroupDetail) -> Result<Status, String> {
         let replica = (self.node.clone(), ReplicaStatus::Away);
-        self.args.ports.ask(&self.set, group, &replica).await
+        self.args
+            .ports
+            .ask(self.context, &self.set, group, &replica)
+            .await
     }
 
     async fn check_reachable(&self, group: &GroupDetail) -> anyhow::Result<Status> {
