@@ -13,8 +13,8 @@ use std::path::Path;
 
 pub use files::{Listing, SNAPSHOT_FILE, TailReader};
 pub use quorate_merge::{
-    Blob, Change, Edit, Effect, Found, KeyFilter, Outcome, Plan, Proposal, Rules, RulesError, Step,
-    Strategy, Verdict, Write,
+    Blob, Change, Doubt, Edit, Effect, Found, KeyFilter, Outcome, Plan, Proposal, Rules,
+    RulesError, Step, Strategy, Verdict, Write,
 };
 use quorate_types::{DataPosition, ShardKey};
 pub use quorate_types::{

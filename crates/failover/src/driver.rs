@@ -73,8 +73,8 @@ pub struct Tail {
     pub tenures: Vec<DataPosition>,
     /// Whether some of the writes may have no offset, so that only a snapshot has them all.
     pub has_gap: bool,
-    /// The only logical database in which this copy was ever seen to have keys.
-    pub only_database: Option<u32>,
+    /// The tenure whose writes this process of the database has taken itself, as the primary.
+    pub led: Option<FencingToken>,
 }
 
 /// The state that a database is in.
@@ -181,8 +181,6 @@ pub struct Observation {
     pub has_files: bool,
     /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.
     pub refusal: Option<String>,
-    /// The first two logical databases that have keys.
-    pub databases: Vec<u32>,
     /// After [`Order::Save`]: whether the tail is on disk, or was given up.
     pub is_tail_saved: bool,
 }

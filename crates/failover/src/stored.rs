@@ -3,7 +3,7 @@
 mod restart;
 mod tail;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use quorate_types::{
     DataId, DataPosition, FencingToken, NodeName, Revision, SessionKey, ShardId, TailRange,
@@ -60,9 +60,6 @@ struct Identity {
     /// The last tail that was saved.
     #[serde(default)]
     saved: Option<TailRange>,
-    /// The logical databases seen with keys. Tracking stops once there are two.
-    #[serde(default)]
-    databases: BTreeSet<u32>,
     /// Whether it has restarted, and has provably lost nothing.
     #[serde(default)]
     is_complete: bool,
@@ -156,9 +153,6 @@ impl Stored {
         let is_empty = matches!(seen.log, Log::History { is_empty: true, .. });
         let copy = self.copy.as_mut().expect("it was made above");
         copy.lacks_files |= is_new && is_empty && self.had_files;
-        if copy.databases.len() < 2 {
-            copy.databases.extend(&seen.databases);
-        }
         copy.is_settled = matches!(seen.role, Role::Primary | Role::Quiesced)
             && matches!(seen.log, Log::History { has_backlog, .. } if has_backlog);
         // A follower adopts its primary's history, which is not of this node's tenure.
@@ -350,7 +344,6 @@ mod tests {
             version: Vec::new(),
             has_files: true,
             refusal: None,
-            databases: Vec::new(),
             is_tail_saved: false,
         }
     }

@@ -157,7 +157,6 @@ impl World {
             version: vec![7 + u32::from(self.rarely())],
             has_files: self.rng.bool(),
             refusal: self.rarely().then(|| "why".into()),
-            databases: Vec::new(),
             is_tail_saved: self.rng.bool(),
         };
         let why = String::from("why");

@@ -14,4 +14,4 @@ pub use keys::KeyFilter;
 pub use merger::Merger;
 pub use rules::{Rules, RulesError, Strategy};
 pub use step::{Edit, Found, Outcome, Plan, Proposal, Step, Verdict};
-pub use write::{Blob, Change, Effect, Write};
+pub use write::{Blob, Change, Doubt, Effect, Write};

@@ -8,7 +8,7 @@ use quorate_types::{DataPosition, DivergenceOrder};
 use crate::keys::KeyFilter;
 use crate::rules::{Rules, Strategy};
 use crate::step::{Edit, Outcome, Plan, Step, Verdict};
-use crate::write::{Change, Effect, Write};
+use crate::write::{Change, Doubt, Effect, Write};
 
 /// A larger write would stall the leader's other clients.
 const CHANGES_MAX: usize = 1_000;
@@ -19,6 +19,8 @@ const ASSUMED_MAX: usize = 100_000;
 const UNKNOWN: &str = "no rule can merge this command, or its database is not known";
 const TOO_LARGE: &str = "it is too large to be merged in one step";
 const UNFIT: &str = "its rule cannot merge this command";
+const EVICTION: &str = "it may be an eviction, not a client's deletion";
+const FIELD_EXPIRY: &str = "its field has an expiry time, or is gone at the tail's end";
 
 /// Plans a tail's writes in batches.
 ///
@@ -82,7 +84,7 @@ impl Merger {
             match self.strategy(change, 0) {
                 // An earlier write may have set a later time.
                 _ if has_expired => self.undone.insert(change),
-                Err(UNFIT | UNKNOWN) => self.undone.insert(change),
+                Err(UNFIT | UNKNOWN | EVICTION | FIELD_EXPIRY) => self.undone.insert(change),
                 Ok(Strategy::Unchanged) if is_held && change.effect != Effect::Expire => {
                     self.undone.insert(change);
                 }
@@ -201,6 +203,8 @@ impl Merger {
         };
         match change.expires_at_ms {
             _ if !fits => Err(UNFIT),
+            _ if change.doubt == Some(Doubt::Eviction) => Err(EVICTION),
+            _ if change.doubt == Some(Doubt::FieldExpiry) => Err(FIELD_EXPIRY),
             Some(at_ms) if at_ms <= now_ms => Err("its key has expired, or the tail deletes it"),
             _ if self.undone.contains(change) => {
                 Err("its rule cannot merge another write to its key, which may undo it")
@@ -313,6 +317,32 @@ mod tests {
             merger.survey(&write(later), 0);
             merger.push(write(Effect::Add(1.0)), Verdict::default(), 0);
             assert!(matches!(merger.steps()[0].plan, Plan::Hold(_)), "{later:?}");
+        }
+    }
+
+    #[test]
+    fn a_doubtful_change_holds_all_writes_to_its_key_unless_the_rule_discards_them() {
+        for (key, doubt, reason) in [
+            ("user:1", Doubt::Eviction, Some(EVICTION)),
+            ("user:1", Doubt::FieldExpiry, Some(FIELD_EXPIRY)),
+            ("stock:a", Doubt::FieldExpiry, Some(FIELD_EXPIRY)),
+            ("cache", Doubt::Eviction, None),
+            ("cache", Doubt::FieldExpiry, None),
+        ] {
+            let writes = [None, Some(doubt), None].map(|doubt| {
+                let mut change = Change::new(key.into(), Effect::Add(1.0), Vec::new());
+                change.doubt = doubt;
+                Write::new(DataPosition::default(), vec![change])
+            });
+            let rules = Rules::parse(RULES.as_bytes()).unwrap();
+            let mut merger = Merger::new(rules, DivergenceOrder::Merge, Vec::new());
+            writes.iter().for_each(|write| merger.survey(write, 0));
+            for write in writes {
+                merger.push(write, Verdict::default(), 0);
+            }
+            let expected = reason.map_or(Plan::Discard, |reason| Plan::Hold(reason.into()));
+            assert_eq!(merger.steps()[1].plan, expected);
+            assert!(merger.steps().iter().all(|step| step.edits().is_empty()));
         }
     }
 

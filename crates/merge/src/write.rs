@@ -82,6 +82,17 @@ pub enum Effect {
     Everything,
 }
 
+/// Why repeating a change could do what no client has asked for. Only `discard` decides it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Doubt {
+    /// The database may have deleted the key to free memory.
+    Eviction,
+    /// The field has an expiry time that the command does not set, or may have had one.
+    FieldExpiry,
+}
+
 /// A write's change to one key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -100,6 +111,9 @@ pub struct Change {
     /// If the change itself sets a later time, it is that one. From then on the write is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at_ms: Option<u64>,
+    /// Why it must not be repeated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
     /// The change in the service's own words.
     pub command: Vec<Blob>,
 }
@@ -114,6 +128,7 @@ impl Change {
             field: None,
             effect,
             expires_at_ms: None,
+            doubt: None,
             command,
         }
     }

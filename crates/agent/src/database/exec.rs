@@ -177,7 +177,6 @@ impl Exec {
             version: Vec::new(),
             has_files: true,
             refusal: None,
-            databases: Vec::new(),
             is_tail_saved: false,
         })
     }

@@ -3,9 +3,9 @@
 mod commands;
 mod info;
 pub(super) mod logins;
-mod look_back;
 pub(super) mod merge;
 pub(super) mod process;
+mod selection;
 mod stream;
 pub(super) mod tail;
 
@@ -81,8 +81,6 @@ struct Server {
     settings: BTreeMap<String, String>,
     settings_at: Time,
     vouched: Option<[String; 2]>,
-    /// Database 0's line of `INFO` when it last had only ledgers; `None` once it has had other keys.
-    only_ledgers: Option<String>,
 }
 
 /// Finds a missing right before a failover does. Wrong arguments keep these commands from acting.
@@ -145,7 +143,6 @@ impl Server {
             settings: [("replica-priority".into(), "100".into())].into(),
             settings_at: Time::ZERO,
             vouched: None,
-            only_ledgers: Some(String::new()),
         };
         let reply = server.connection.call(&[FENCE, "-1"]).await;
         match reply.and_then(|it| server.note_clock(&it)) {
@@ -285,30 +282,8 @@ impl Server {
             version: self.version.clone(),
             has_files: info.has_files(self.setting("save").is_some()),
             refusal: (self.refusal.take()).map(|error| format!("Redis at {address}: {error}")),
-            databases: self.used_databases(&info).await?,
             is_tail_saved: false,
         })
-    }
-
-    /// The first two logical databases with the service's keys. Ledgers in database 0 do not count.
-    async fn used_databases(&mut self, info: &Info) -> io::Result<Vec<u32>> {
-        let summary = info.text("db0");
-        if !summary.is_empty() && self.only_ledgers.as_ref().is_some_and(|it| it != summary) {
-            let ledgers = format!("{}*", commands::LEDGER_PREFIX);
-            let scan = ["SCAN", "0", "COUNT", "200", "MATCH", &ledgers];
-            let replies = self.connection.call_all(&[&scan]).await?;
-            let keys: Option<usize> = summary
-                .split(['=', ','])
-                .nth(1)
-                .and_then(|it| it.parse().ok());
-            let are_all = matches!(&replies[..], [Ok(Frame::Array(page))]
-                if matches!(&page[..], [_, Frame::Array(found)] if Some(found.len()) == keys));
-            self.only_ledgers = are_all.then(|| summary.to_owned());
-        }
-        let used = info
-            .databases()
-            .filter(|it| *it != 0 || self.only_ledgers.is_none());
-        Ok(used.take(2).collect())
     }
 
     async fn close_clients(&mut self) -> io::Result<()> {

@@ -91,13 +91,12 @@ impl Stored {
         let is_saved = copy
             .saved
             .is_some_and(|it| it.end == end && it.fork <= range.fork);
-        let database = copy.databases.first().copied();
         (has_diverged && !is_saved).then_some(Tail {
             shard: self.shard?,
             range,
             tenures,
             has_gap,
-            only_database: database.filter(|_| copy.databases.len() == 1),
+            led: copy.fork.as_ref().map(|fork| fork.token),
         })
     }
 

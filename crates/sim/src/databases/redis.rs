@@ -270,7 +270,6 @@ impl World {
         let is_tail_saved = matches!(order, Order::Save(tail) if self.save_tail(at, tail));
         let redis = &self.hosts[at].redis;
         Observation {
-            databases: Vec::new(),
             is_tail_saved,
             run: redis.run.to_string(),
             address: at.to_string(),

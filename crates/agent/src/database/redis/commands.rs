@@ -6,6 +6,8 @@ use quorate_client::divergence::{Blob, Change, Effect};
 use quorate_client::{DataPosition, FencingToken, ShardId};
 
 pub(super) const LEDGER_PREFIX: &str = "quorate:merged:";
+/// How the code of a receipt begins: see `merge/receipts.rs`.
+pub(super) const RECEIPT_HEADER: &str = "#!lua name=quorate_merged_";
 /// Lua passes at most 8,000 arguments.
 const WORDS_MAX: usize = 5_000;
 /// Commands that touch only the key in their first argument, and set no expiry time.
@@ -114,6 +116,7 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
     let assign = |word: &Blob| number(word).map_or(Effect::Other, Effect::Assign);
     match (&*name, &words[1..]) {
         ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => whole(None, Effect::Everything),
+        ("FUNCTION", [.., code]) if code.0.starts_with(RECEIPT_HEADER.as_bytes()) => Vec::new(),
         _ if words.len() > WORDS_MAX => whole(None, Effect::Unknown),
         ("INCR", [_]) => whole(None, Effect::Add(1.0)),
         ("DECR", [_]) => whole(None, Effect::Add(-1.0)),
@@ -189,6 +192,15 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
             whole(None, Effect::Everything)
         }
         _ => whole(None, Effect::Unknown),
+    }
+}
+
+/// Whether a change's key certainly exists after it.
+pub(super) fn leaves_key(change: &Change) -> bool {
+    let stores = ["SET", "HSET", "APPEND", "LPUSH", "RPUSH", "XADD", "ZADD"];
+    match change.effect {
+        Effect::Add(_) | Effect::Assign(_) | Effect::Insert | Effect::Expire => true,
+        _ => is_any(&change.command[0], &stores),
     }
 }
 

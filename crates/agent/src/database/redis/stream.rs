@@ -11,7 +11,6 @@ use tokio::io::{
 };
 
 use super::commands::changes_of;
-use super::look_back::selected_database;
 use super::{Info, in_time};
 use crate::resp::Connection;
 
@@ -165,12 +164,6 @@ impl Stream {
                 return Ok(changes);
             }
         }
-    }
-
-    /// Skips to an offset, and returns the database of the last `SELECT` before it.
-    pub(super) async fn skip_to(&mut self, offset: u64) -> io::Result<Option<u32>> {
-        let skipped = in_time(self.bytes(offset - self.offset)).await?;
-        Ok(selected_database(&skipped))
     }
 
     /// Copies an RDB file. It comes with its length, or between two random marks.

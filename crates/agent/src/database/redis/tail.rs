@@ -2,18 +2,17 @@
 
 use std::io;
 
-use quorate_client::divergence::{Blob, Change, TailRange, TailWriter, Write};
+use quorate_client::divergence::{Blob, Change, Doubt, TailWriter, Write};
 use quorate_client::{DataPosition, FencingToken};
 use quorate_failover::{Role, Tail};
 
 use super::commands::{LEDGER_PREFIX, ledger_entry};
+use super::selection::{find_database, scan_start};
 use super::stream::{Stream, UNKNOWN_DB, backlog_start, make_unknown};
 use super::{FENCE, Info, PAUSE, in_time};
 use crate::database::config::RedisConfig;
 use crate::resp::{Cause, Connection, Frame, Pipeline, text_of};
 
-/// How far before the fork the stream is searched for its last `SELECT`.
-const LOOK_BACK_BYTES: u64 = 4 << 20;
 /// Expiry times are fetched in one round trip for each chunk of the stream.
 const CHUNK_BYTES: u64 = 16 << 10;
 const OPEN_TRIES: u32 = 4;
@@ -22,10 +21,35 @@ const LOOKUPS_TOGETHER: usize = 10_000;
 const UNFENCED_PAUSE: std::time::Duration = std::time::Duration::from_hours(365 * 24);
 /// `PEXPIRETIME` of a key that does not exist.
 const MISSING: i64 = -2;
+/// `HPEXPIRETIME` of a field that exists, and does not expire.
+const NO_TIME: i64 = -1;
 
 pub(in crate::database) struct Source {
     control: Connection,
+    /// The server's state while it is parked.
+    info: Info,
     stream: Stream,
+    /// The same commands, for a first pass that finds their database. A snapshot has none.
+    scan: Option<Stream>,
+}
+
+/// Whether a server may have evicted a key since its start.
+fn may_have_evicted(info: &Info) -> bool {
+    let [limit, peak] =
+        ["maxmemory", "used_memory_peak"].map(|name| info.number(name).unwrap_or(0));
+    // `CONFIG RESETSTAT` clears the counter, but not the peak, which is only sampled.
+    let was_full = limit > 0 && peak >= limit / 10 * 9;
+    info.text("evicted_keys") != "0" || was_full && info.text("maxmemory_policy") != "noeviction"
+}
+
+/// Whether any hash of a database has a field with an expiry time, even a past one.
+fn has_expiring_fields(info: &Info, db: u32) -> bool {
+    let counts = info.text(&format!("db{db}")).split(',');
+    let mut counts = counts.filter_map(|count| count.split_once('='));
+    // Redis' name, and Valkey's.
+    counts.any(|(name, count)| {
+        matches!(name, "subexpiry" | "keys_with_volatile_items") && count != "0"
+    })
 }
 
 impl Source {
@@ -54,9 +78,15 @@ impl Source {
             let mut control = Connection::open(&config.address, &login).await?;
             let mut replica = Connection::open(&config.address, &login).await?;
             replica.call(&["REPLCONF", "capa", "eof"]).await?;
-            let info = Info(text_of(
-                &control.call(&["INFO", "server", "replication"]).await?,
-            ));
+            let words = [
+                "INFO",
+                "server",
+                "replication",
+                "stats",
+                "memory",
+                "keyspace",
+            ];
+            let info = Info(text_of(&control.call(&words).await?));
             if info.text("run_id") != run || info.role()? != Role::Parked {
                 return Err(io::Error::other(
                     "the server has restarted, or is not parked",
@@ -77,7 +107,10 @@ impl Source {
                 && info.text("second_repl_offset") == "-1";
             let has_range = fork.token > FencingToken::ZERO && !tail.has_gap && !is_renewed;
             let start = backlog_start(&info).filter(|it| has_range && *it <= fork.offset);
-            let after = start.map(|it| it.max(fork.offset.saturating_sub(LOOK_BACK_BYTES)));
+            let scanner = match start {
+                Some(_) => Some(Connection::open(&config.address, &login).await?),
+                None => None,
+            };
             let has_fence = control.call_all(&[&[FENCE, "0"]]).await?[0].is_ok();
             let ms = if has_fence { PAUSE } else { UNFENCED_PAUSE }
                 .as_millis()
@@ -88,7 +121,12 @@ impl Source {
                     &["REPLICAOF", "NO", "ONE"],
                 ])
                 .await?;
-            let stream = Stream::request(replica, &info, after).await;
+            let stream = Stream::request(replica, &info, start.map(|_| fork.offset)).await;
+            let after = start.map(|start| scan_start(tail, start));
+            let scan = match scanner {
+                Some(scanner) => Some(Stream::request(scanner, &info, after).await),
+                None => None,
+            };
             // The reply to `PSYNC` can take seconds, so do not wait for it. A `PING` gives the
             // server time to read the `PSYNC` before it is parked again.
             control.call_all(&[&["PING"]]).await?;
@@ -96,7 +134,9 @@ impl Source {
             control.call(&["CLIENT", "UNPAUSE"]).await?;
             Ok(Self {
                 control,
+                info,
                 stream: stream?,
+                scan: scan.transpose()?,
             })
         })
         .await
@@ -110,14 +150,13 @@ impl Source {
         if !self.stream.has_commands().await? {
             return self.stream.copy_snapshot(writer).await;
         }
-        let TailRange { fork, end, .. } = tail.range;
-        let selected = self.stream.skip_to(fork.offset).await?;
-        // Either can be wrong: a value can pass for a `SELECT`, and the agent can miss a database.
-        let (selected, guess) = match (selected, tail.only_database) {
-            (Some(one), Some(other)) if one != other => (None, None),
-            both => both,
-        };
-        self.stream.db = selected.unwrap_or(UNKNOWN_DB);
+        if let Some(mut scan) = self.scan.take()
+            && scan.has_commands().await?
+        {
+            let (stream, control) = (&mut self.stream, &mut self.control);
+            stream.db = find_database(scan, stream, tail, &self.info, control).await?;
+        }
+        let (end, has_evicted) = (tail.range.end, may_have_evicted(&self.info));
         while self.stream.offset < end.offset {
             let (mut writes, until) =
                 (Vec::new(), end.offset.min(self.stream.offset + CHUNK_BYTES));
@@ -136,15 +175,19 @@ impl Source {
                 (write.changes.iter_mut())
                     .filter(|it| !write.is_merge && it.key.0.starts_with(LEDGER_PREFIX.as_bytes()))
                     .for_each(make_unknown);
+                // Redis replicates an eviction as a deletion of one key, outside any transaction.
+                // Only the server that was the primary knows whether it has evicted.
+                if let [change] = &mut write.changes[..]
+                    && change.command[0].0 == b"DEL"
+                    && (has_evicted || tail.led != Some(token))
+                {
+                    change.doubt = Some(Doubt::Eviction);
+                }
                 writes.extend(Some(write).filter(|it| !it.changes.is_empty()));
             }
             let mut changes: Vec<_> = writes.iter_mut().flat_map(|it| &mut it.changes).collect();
-            // Redis sends `SELECT` only when the database changes, so a `SELECT` in the tail
-            // suggests that several are in use.
-            if let Some(db) = guess.filter(|_| self.stream.db == UNKNOWN_DB) {
-                changes.iter_mut().for_each(|it| it.db = db);
-            }
             self.add_expiry_times(&mut changes).await?;
+            self.mark_expiring_fields(&mut changes).await?;
             writes.iter().try_for_each(|it| writer.push(it))?;
         }
         Ok(())
@@ -192,6 +235,33 @@ impl Source {
                 Some(time) => {
                     let own = change.expires_at_ms.unwrap_or(0);
                     change.expires_at_ms = u64::try_from(time).ok().map(|last| last.max(own));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Redis replicates `HINCRBY` without its field's expiry time. Repeated after that time, it
+    /// would create the field anew, for good. Some versions replicate `HINCRBYFLOAT` so as `HSET`.
+    async fn mark_expiring_fields(&mut self, changes: &mut [&mut Change]) -> io::Result<()> {
+        let dbs = self.info.databases();
+        let dbs = Vec::from_iter(dbs.filter(|db| has_expiring_fields(&self.info, *db)));
+        let mut of_fields = Vec::from_iter(changes.iter_mut().filter(|change| {
+            let is_hash = matches!(&change.command[0].0[..], b"HSET" | b"HINCRBY");
+            is_hash && dbs.contains(&change.db) && change.expires_at_ms != Some(0)
+        }));
+        for part in of_fields.chunks_mut(LOOKUPS_TOGETHER) {
+            let mut pipeline = Pipeline::default();
+            for change in &*part {
+                let field = change.field.as_ref().map_or(&[][..], |field| &field.0);
+                pipeline.push(&["SELECT", &change.db.to_string()]);
+                pipeline.push(&[b"HPEXPIRETIME", &change.key.0[..], b"FIELDS", b"1", field]);
+            }
+            let replies = in_time(self.control.run(pipeline)).await?;
+            for (change, pair) in part.iter_mut().zip(replies.chunks(2)) {
+                if !matches!(&pair[1], Frame::Array(times) if times[..] == [Frame::Integer(NO_TIME)])
+                {
+                    change.doubt = Some(Doubt::FieldExpiry);
                 }
             }
         }
