@@ -20,7 +20,9 @@ pub(super) struct Merges {
     origins: BTreeMap<u64, (DataPosition, u64)>,
     /// The writes in tails and snapshots.
     saved: BTreeSet<u64>,
-    /// The clients' writes whose merges were lost with all their copies.
+    /// The writes of merges that a primary has synced to its file.
+    synced: BTreeSet<u64>,
+    /// The clients' writes whose merges were lost with such a file, and with all other copies.
     lost: BTreeSet<u64>,
     /// Whether a host has lost data or its agent's file. Its position may then be unknown.
     pub(super) has_damage: bool,
@@ -57,10 +59,11 @@ impl Merges {
         self.origins.get(&id).map_or(id, |it| it.1)
     }
 
-    /// Notes the writes that the set's copies still have.
+    /// Notes the writes that the set's copies still have. Only a file that is gone excuses a loss:
+    /// a power cut must undo no merge whose outcome is listed.
     pub(super) fn note_kept(&mut self, kept: &BTreeSet<u64>) {
-        let lost = self.origins.iter().filter(|(id, _)| !kept.contains(id));
-        self.lost.extend(lost.map(|(_, (_, original))| *original));
+        let lost = self.synced.difference(kept);
+        self.lost.extend(lost.map(|id| self.origins[id].1));
     }
 }
 
@@ -187,6 +190,7 @@ impl World {
             replicas.find(|it| {
                 it.history == connection.1 && it.writes.len() >= pass.offset.max(joined)
             })?;
+            self.sync_file(primary, pass.offset);
             (tail.verdicts, tail.passes_left) = (tail.pass.take()?.verdicts, tail.passes_left - 1);
             return None;
         };
@@ -215,6 +219,14 @@ impl World {
         pass.verdicts.extend(pass.merger.finish(verdicts));
         pass.offset = self.hosts[primary].redis.writes.len();
         None
+    }
+
+    /// The driver waits until the primary's file has so many writes.
+    fn sync_file(&mut self, primary: usize, offset: usize) {
+        let (redis, merges) = (&mut self.hosts[primary].redis, &mut self.merges);
+        redis.files.1 = redis.files.1.max(offset);
+        let synced = redis.writes[..offset].iter();
+        (merges.synced).extend(synced.filter(|id| merges.origins.contains_key(id)));
     }
 
     fn apply_step(&mut self, primary: usize, step: &Step, id: u64) -> quorate_merge::Verdict {

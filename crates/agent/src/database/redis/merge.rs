@@ -1,5 +1,8 @@
 //! Merges a tail into the primary, by the script `merge.lua`.
 
+mod fsync;
+mod receipts;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant, SystemTime};
@@ -53,8 +56,16 @@ pub(in crate::database) struct RedisTarget {
     unchecked_bytes: usize,
     /// The keys that a dry run would have written.
     previewed: KeyFilter,
-    /// The ledger's id, which the script compares. Empty unless the order is a merge.
-    ledger_id: String,
+    /// The ledger's id, which the script compares. A dry run has none.
+    ledger_id: Option<u64>,
+    has_receipts: bool,
+}
+
+/// Whether the script stores what it decides.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Dry,
+    Real,
 }
 
 /// Trying again does not help against a missing right or a mistake in the check.
@@ -67,7 +78,8 @@ fn failure(cause: Cause, why: &str) -> io::Error {
         Cause::ScriptSyntax => format!("`merge_check`: {why}").replace("user_script:", "line "),
         // Redis' message quotes the arguments.
         Cause::UnknownCommand => {
-            "the primary lacks a command for scripts or transactions; is one renamed?".into()
+            "the primary lacks a command for scripts, functions or transactions; is one renamed?"
+                .into()
         }
         Cause::UnknownDatabase => "the primary lacks a database of the tail".into(),
         Cause::Login | Cause::MasterDown | Cause::Other => {
@@ -162,7 +174,8 @@ impl Service for RedisService {
             published: self.published.clone(),
             unchecked_bytes: MEMORY_CHECK_BYTES,
             previewed: KeyFilter::default(),
-            ledger_id: String::new(),
+            ledger_id: None,
+            has_receipts: false,
         })
     }
 }
@@ -349,10 +362,11 @@ impl RedisTarget {
             .map(|(_, changed)| !changed.contains(&edit.change))
     }
 
-    fn call_of(&self, steps: &[Step]) -> Vec<Vec<u8>> {
-        let mode = if self.scope.is_dry_run { "dry" } else { "real" };
+    fn call_of(&self, steps: &[Step], mode: Mode) -> Vec<Vec<u8>> {
+        let mode = if mode == Mode::Dry { "dry" } else { "real" };
+        let id = self.ledger_id.map(|id| id.to_string()).unwrap_or_default();
         let ledger = ledger_key(self.scope.shard.id);
-        let head = ["EVALSHA", &self.script, "0", mode, &ledger, &self.ledger_id];
+        let head = ["EVALSHA", &self.script, "0", mode, &ledger, &id];
         let mut words = Vec::from(head.map(Vec::from));
         for step in steps {
             let edits = step.edits();
@@ -378,21 +392,12 @@ impl RedisTarget {
         }
         words
     }
-}
 
-impl Target for RedisTarget {
-    /// Other clients wait while the script runs.
-    const BATCH_CHANGES: usize = 8;
-
-    fn is_slow(write: &Write) -> bool {
-        write.changes.iter().any(is_linear)
-    }
-
-    async fn apply(&mut self, steps: &[Step]) -> io::Result<Vec<Verdict>> {
+    async fn decide(&mut self, steps: &[Step], mode: Mode) -> io::Result<Vec<Verdict>> {
         // Each conflict takes a key out of the watched ones, unless another node merges this tail.
         for _ in 0..=steps.iter().flat_map(Step::edits).count() {
             self.watch(steps).await?;
-            let call = self.call_of(steps);
+            let call = self.call_of(steps, mode);
             self.check_memory(call.iter().map(Vec::len).sum::<usize>() + growth_of(steps))
                 .await?;
             let mut pipeline = Pipeline::default();
@@ -416,11 +421,16 @@ impl Target for RedisTarget {
         Err(io::Error::other("another node merges the same keys"))
     }
 
-    async fn ledger_id(&mut self) -> io::Result<Option<u64>> {
+    /// Returns the ledger's id. Only a dry run does not create a missing ledger.
+    async fn open_ledger(&mut self) -> io::Result<u64> {
+        if let Some(id) = self.ledger_id {
+            return Ok(id);
+        }
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         // Readers of JSON would round nanoseconds.
         let new = now.as_micros() as u64;
         let (key, mut pipeline) = (ledger_key(self.scope.shard.id), Pipeline::default());
+        pipeline.push(&["SELECT", "0"]);
         if !self.scope.is_dry_run {
             self.check_memory(0).await?;
             self.unchecked_bytes = MEMORY_CHECK_BYTES;
@@ -429,18 +439,14 @@ impl Target for RedisTarget {
         pipeline.push(&["HGET", &key, ID_FIELD]);
         let stored = text_of(&run(&mut self.connection, pipeline).await?).parse();
         if self.scope.is_dry_run {
-            return Ok(Some(stored.unwrap_or(new)));
+            return Ok(stored.unwrap_or(new));
         }
-        let id: u64 =
-            stored.map_err(|_| failure(Cause::Other, &format!("`{key}` has no valid id")))?;
-        self.replicated().await?;
-        self.ledger_id = id.to_string();
-        Ok(Some(id))
+        let id = stored.map_err(|_| failure(Cause::Other, &format!("`{key}` has no valid id")))?;
+        Ok(*self.ledger_id.insert(id))
     }
 
     /// Asks the members' agents, because `WAIT` also counts replicas outside the set.
-    async fn replicated(&mut self) -> io::Result<()> {
-        self.since_fork = None;
+    async fn await_replicas(&mut self) -> io::Result<()> {
         let info = info(&mut self.connection, &["replication"]).await?;
         let offset = info.number("master_repl_offset")?;
         let token = self.primary.history.last().map(|it| it.token);
@@ -454,5 +460,44 @@ impl Target for RedisTarget {
                 "too few replicas have confirmed the merge",
             )),
         }
+    }
+}
+
+impl Target for RedisTarget {
+    /// Other clients wait while the script runs.
+    const BATCH_CHANGES: usize = 8;
+
+    fn is_slow(write: &Write) -> bool {
+        write.changes.iter().any(is_linear)
+    }
+
+    async fn apply(&mut self, steps: &[Step]) -> io::Result<Vec<Verdict>> {
+        if !self.has_receipts {
+            // An order that only holds writes leaves no receipt, so it can do without its ledger.
+            let verdicts = self.decide(steps, Mode::Dry).await?;
+            let is_held = |verdict: &Verdict| verdict.outcome == Outcome::Held;
+            if self.scope.is_dry_run || verdicts.iter().all(is_held) {
+                return Ok(verdicts);
+            }
+            let id = self.open_ledger().await?;
+            receipts::write(&mut self.connection, &self.scope, id).await?;
+            self.has_receipts = true;
+        }
+        self.decide(steps, Mode::Real).await
+    }
+
+    async fn ledger_id(&mut self) -> io::Result<Option<u64>> {
+        let id = self.open_ledger().await?;
+        receipts::check(&mut self.connection, &self.scope, id).await?;
+        if !self.scope.is_dry_run {
+            self.await_replicas().await?;
+        }
+        Ok(Some(id))
+    }
+
+    async fn replicated(&mut self) -> io::Result<()> {
+        self.since_fork = None;
+        self.await_replicas().await?;
+        fsync::await_synced(&mut self.connection).await
     }
 }
