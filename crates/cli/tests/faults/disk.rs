@@ -124,6 +124,22 @@ impl<'a> Freezable<'a> {
         (mounted.freeze() && mounted.thaw()).then_some(mounted)
     }
 
+    /// Mounts over it what a power cut would leave: a copy of its image, without its cache.
+    pub(crate) fn cut_power(&self, image: &Path) -> Self {
+        let copy = image.with_extension("cut");
+        assert!(works(
+            "cp",
+            &["--sparse=always", image.to_str().unwrap()],
+            &copy
+        ));
+        assert!(works(
+            "mount",
+            &["-o", "loop", copy.to_str().unwrap()],
+            self.0
+        ));
+        Self(self.0)
+    }
+
     pub(crate) fn freeze(&self) -> bool {
         works("fsfreeze", &["-f"], self.0)
     }

@@ -16,7 +16,7 @@ const RULES: &str =
 const CHECK: &str =
     "if redis.call('EXISTS', 'closed:' .. changes[1].key) == 1 then return 'closed *' end";
 
-fn start(redis: &str, agent: &str) -> Set {
+pub(crate) fn start(redis: &str, agent: &str) -> Set {
     let mut set = Set::prepare(3);
     for (n, node) in set.nodes.iter().enumerate() {
         std::fs::write(node.home.join("rules.toml"), RULES).unwrap();
@@ -41,7 +41,7 @@ fn start(redis: &str, agent: &str) -> Set {
 }
 
 /// Runs commands on one connection. Semicolons separate them.
-fn commands(set: &Set, n: usize, text: &str) -> String {
+pub(crate) fn commands(set: &Set, n: usize, text: &str) -> String {
     let path = set.nodes[n].home.join("commands");
     std::fs::write(&path, text.replace(';', "\n") + "\n").unwrap();
     let mut cli = std::process::Command::new("redis-cli");
@@ -53,7 +53,7 @@ fn commands(set: &Set, n: usize, text: &str) -> String {
 }
 
 /// The primary takes writes that no replica gets, and its agent dies. Returns it and its successor.
-fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
+pub(crate) fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
     let old = set.wait_well();
     commands(
         set,
@@ -67,11 +67,11 @@ fn diverge(set: &mut Set, tail: &str) -> (usize, usize) {
     (old, new)
 }
 
-fn divergence(set: &Set, words: &[&str]) -> Said {
+pub(crate) fn divergence(set: &Set, words: &[&str]) -> Said {
     run(set.cluster.quorate(&["divergence"]).args(words))
 }
 
-fn wait_state(set: &Set, id: &str, state: &str) -> Value {
+pub(crate) fn wait_state(set: &Set, id: &str, state: &str) -> Value {
     eventually(state, || {
         let shown: Value =
             serde_json::from_str(&divergence(set, &["show", id, "-o", "json"]).out).ok()?;
@@ -573,7 +573,7 @@ fn fraction_is_checked_as_it_was_written() {
 }
 
 #[test]
-fn write_is_held_if_the_stream_names_a_database_that_the_agent_has_missed() {
+fn write_keeps_the_database_that_the_stream_names_before_the_fork() {
     if !has_redis() {
         return;
     }
@@ -656,8 +656,9 @@ fn merge_halfway(set: &Set, primary: usize) -> String {
     applied
 }
 
-/// Gives a node a copy of a tail, as if it had been cut off with the former primary.
-fn copy_tail(set: &mut Set, tail: &Value, node: usize) {
+/// Gives a node a copy of a tail, as if it had been cut off with the former primary. Its agent
+/// finds that at its next start.
+pub(crate) fn plant_tail(set: &Set, tail: &Value, node: usize) {
     let slot = quorate_client::slot_of(format!("n{node}.db").as_bytes());
     let copies = (set.nodes[node].home).join(format!("tails/n{node}-db-{slot:04x}"));
     std::fs::create_dir_all(&copies).unwrap();
@@ -666,6 +667,10 @@ fn copy_tail(set: &mut Set, tail: &Value, node: usize) {
         .args(["-r", tail["path"].as_str().unwrap()])
         .arg(copies))
     .ok();
+}
+
+fn copy_tail(set: &mut Set, tail: &Value, node: usize) {
+    plant_tail(set, tail, node);
     set.nodes[node].agent = None;
     set.spawn_agent(node);
     wait_state(set, "2", "saved");

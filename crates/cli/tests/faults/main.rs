@@ -26,6 +26,7 @@ mod kv_watch;
 mod lagging;
 mod lock;
 mod members;
+mod merge_safety;
 mod nodes;
 mod op;
 mod op_safeguards;
