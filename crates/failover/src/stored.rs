@@ -292,8 +292,9 @@ impl Stored {
                     self.alone.unwrap_or_default().max(joined)
                 }
             };
-            let is_origin = self.copy.as_ref()?.origin.as_ref() == Some(id);
-            is_origin.then_some(rank)
+            // One that has kept its vote did so by its file, which a failed sync has since voided.
+            let copy = self.copy.as_ref()?;
+            (copy.origin.as_ref() == Some(id) && !copy.is_complete).then_some(rank)
         })
     }
 

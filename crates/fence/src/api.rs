@@ -38,6 +38,8 @@ pub(crate) const BEFORE_SLEEP: u64 = 0;
 pub(crate) const LOADING: Event = Event { id: 3, version: 1 };
 pub(crate) const LOADING_APPEND_ONLY: u64 = 1;
 pub(crate) const LOADING_ENDED: u64 = 3;
+/// When keys are flushed, also for a full sync whose load then fails to begin.
+pub(crate) const FLUSH: Event = Event { id: 2, version: 1 };
 /// When a child process starts or ends.
 pub(crate) const CHILD: Event = Event { id: 13, version: 1 };
 
@@ -123,7 +125,7 @@ pub(crate) struct Hooks {
     pub(crate) command: (&'static CStr, OnCommand),
     pub(crate) filter: OnFilter,
     pub(crate) info: OnInfo,
-    pub(crate) events: [(Event, OnEvent); 4],
+    pub(crate) events: [(Event, OnEvent); 5],
 }
 
 impl Server {

@@ -120,6 +120,12 @@ extern "C" fn on_loading(_: Opaque, _: Event, phase: u64, _: Opaque) {
     }
 }
 
+extern "C" fn on_flush(_: Opaque, _: Event, _: u64, _: Opaque) {
+    if let Ok(mut markers) = MARKERS.try_lock() {
+        markers.on_flush();
+    }
+}
+
 extern "C" fn on_child(_: Opaque, _: Event, _: u64, _: Opaque) {
     if let Ok(mut markers) = MARKERS.try_lock() {
         markers.on_child();
@@ -191,6 +197,7 @@ pub unsafe extern "C" fn RedisModule_OnLoad(
             (api::CRON, on_cron),
             (api::EVENT_LOOP, on_event_loop),
             (api::LOADING, on_loading),
+            (api::FLUSH, on_flush),
             (api::CHILD, on_child),
         ],
     };

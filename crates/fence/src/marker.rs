@@ -104,6 +104,10 @@ impl Markers {
         CString::new(self.last.as_ref().filter(|_| self.is_loaded)?.text()).ok()
     }
 
+    pub(crate) fn on_flush(&mut self) {
+        self.is_loaded = false;
+    }
+
     /// A rewrite begins a new file when it starts its child.
     pub(crate) fn on_child(&mut self) {
         self.is_written = false;

@@ -178,3 +178,29 @@ fn set_is_restored_from_a_backup_on_a_replica_or_on_its_primary() {
         (0..3).for_each(|n| assert_eq!(set.redis(n, &["keys", "*"]), "first"));
     }
 }
+
+#[test]
+fn position_of_a_file_ends_with_the_flush_for_a_sync_that_fails() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    await_files(&set, 1);
+    set.write(0, "last");
+    set.nodes[1].agent = None;
+    in_home(&set, 1, "rm -f dump.rdb; mkdir dump.rdb");
+    set.start_redis(1);
+    let has_position = || {
+        set.redis(1, &["info", "quorate"])
+            .contains("quorate_loaded")
+    };
+    eventually("it has loaded", || has_position().then_some(()));
+    set.redis(
+        1,
+        &["replicaof", "127.0.0.1", &set.nodes[0].port.to_string()],
+    );
+    eventually("its data is flushed", || {
+        (set.redis(1, &["dbsize"]) == "0").then_some(())
+    });
+    assert!(!has_position());
+}

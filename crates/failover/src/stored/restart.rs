@@ -146,6 +146,14 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_that_kept_its_vote_has_no_position_once_its_data_is_flushed() {
+        let ([mut stored, _], seen) = (pair(), restarted(file("b", 50, true, true)));
+        stored.keep_vote(&seen, at(50));
+        stored.observe(&seen, || DataId(9));
+        assert_eq!(stored.position(&restarted(None).log), None);
+    }
+
+    #[test]
     fn a_restarted_copy_is_saved_unless_the_winners_file_contains_it() {
         let exact = |offset| file("b", offset, true, false);
         for (winners, own, is_saved) in [

@@ -181,7 +181,7 @@ impl World {
         let (source, own) = (self.hosts[of].redis.clone(), &mut self.hosts[at].redis);
         let is_partial = source.can_continue(own);
         if !is_partial && !own.is_flushed {
-            (own.writes, own.is_flushed) = (Vec::new(), true);
+            (own.writes, own.is_flushed, own.loaded) = (Vec::new(), true, None);
             return;
         }
         if !is_partial {
