@@ -231,6 +231,7 @@ impl Config {
         let recipes = databases.clone().flat_map(|it| it.commands.values());
         let recipes = recipes.chain(self.commands.values());
         let commands = recipes.flat_map(|it| [&it.run, &it.check, &it.done, &it.undo]);
+        let commands = commands.chain(databases.clone().map(|it| &it.on_switch));
         let commands = commands.chain(databases.flat_map(|it| &it.exec).flat_map(|it| it.all()));
         let commands = commands.chain(self.health.iter().map(|it| &it.run));
         let commands = commands.chain(self.role.iter().flat_map(|it| [&it.run, &it.step_down]));

@@ -78,6 +78,19 @@ pub fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
         .find_map(|it| it.strip_prefix(name)?.strip_prefix(':'))
 }
 
+/// The addresses of the replicas in a primary's reply to `INFO`.
+#[must_use]
+pub fn replicas_in(info: &str) -> Vec<String> {
+    let address = |line: &str| {
+        let (host, rest) = line.strip_prefix("ip=")?.split_once(",port=")?;
+        let address = join_address(host, rest.split(',').next()?);
+        // A tool that only reads the stream has no port.
+        (split_address(&address)?.1 != 0).then_some(address)
+    };
+    let lines = (0..).map_while(|n: u32| info_field(info, &format!("slave{n}")));
+    lines.filter_map(address).collect()
+}
+
 fn invalid(why: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why.into())
 }

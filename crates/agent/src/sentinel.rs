@@ -2,13 +2,16 @@
 //! (docs/guides/redis.md#the-sentinel-port).
 
 mod client;
+mod discovery;
 mod events;
 mod instances;
 mod metrics;
+mod on_switch;
 mod queries;
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,10 +21,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, Semaphore, broadcast};
 use tokio::time::{sleep, timeout};
 
-use crate::database::Handle;
+use crate::config::Config;
 use crate::database::config::SentinelConfig;
+use crate::database::{Handle, node_of};
 use crate::resp::{Connection, Reply, Stream};
 use crate::serve::AgentError;
+use crate::session::{file_name, state_directories};
 use events::Event;
 
 const CLIENTS_MAX: u64 = 10_000;
@@ -61,18 +66,34 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, AgentError> {
     bound.map_err(|error| AgentError::Listen(address.to_string(), error))
 }
 
+/// Beside the files of the database's runner.
+fn primary_file(file: &Config, database: &Handle) -> PathBuf {
+    let directory = state_directories(file).into_iter().next();
+    let name = file_name(&node_of(&file.node, database.set.as_str()));
+    (directory.unwrap_or_default()).join(format!("databases/{name}.primary"))
+}
+
 /// Serves the port, and metrics if they are asked for, until the process ends.
 pub(crate) async fn start(
+    file: &Config,
     config: &SentinelConfig,
     client: &Client,
-    databases: Vec<Handle>,
+    mut databases: Vec<Handle>,
 ) -> Result<(), AgentError> {
     let listener = bind(config.listen).await?;
     if let Some(address) = config.metrics_listen {
         tokio::spawn(metrics::serve(bind(address).await?, databases.clone()));
     }
     let events = broadcast::Sender::new(256);
-    for database in &databases {
+    for database in &mut databases {
+        let settings = &file.databases[database.set.as_str()];
+        if !settings.on_switch.is_empty() {
+            let (command, path) = (settings.on_switch.clone(), primary_file(file, database));
+            tokio::spawn(on_switch::run_forever(database.clone(), command, path));
+        }
+        if let Some(redis) = &settings.redis {
+            *database = discovery::with_replicas(database, redis.clone());
+        }
         tokio::spawn(events::publish(database.clone(), events.clone()));
     }
     let (config, client) = (config.clone(), client.clone());

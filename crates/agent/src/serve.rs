@@ -97,7 +97,8 @@ async fn serve_all(
         .keys()
         .map(|it| Runner::new(client, &first, it));
     let runners = runners.collect::<Result<Vec<_>, _>>()?;
-    sentinel::start(port, client, runners.iter().map(Runner::handle).collect()).await?;
+    let handles = runners.iter().map(Runner::handle).collect();
+    sentinel::start(&first, port, client, handles).await?;
     let is_stopping = watch::Sender::new(false);
     let stopped = || async { drop(is_stopping.subscribe().wait_for(|it| *it).await) };
     let mut parts = Vec::new();

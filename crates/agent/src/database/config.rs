@@ -30,6 +30,9 @@ pub(crate) struct DatabaseConfig {
     pub(crate) exec: Option<ExecConfig>,
     pub(crate) merge_rules: Option<PathBuf>,
     tail_limit_mib: Option<u32>,
+    /// Runs after each change of the primary, with the arguments that Sentinel gives its script.
+    #[serde(default)]
+    pub(crate) on_switch: Vec<String>,
     /// For operations on this database.
     #[serde(default)]
     pub(crate) commands: BTreeMap<String, Recipe>,

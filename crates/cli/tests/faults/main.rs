@@ -34,6 +34,7 @@ mod recover;
 mod redis;
 mod redis_access;
 mod redis_agents_down;
+mod redis_import;
 mod redis_recovery;
 mod redis_run;
 mod redis_serving;

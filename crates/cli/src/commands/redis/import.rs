@@ -1,28 +1,32 @@
 //! `quorate redis import`: turns a host's `sentinel.conf` into its agent's file.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::TcpListener;
-use std::path::PathBuf;
+mod conf;
+mod port;
 
-use quorate_agent::resp::{join_address, split_address};
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::io;
+use std::net::{IpAddr, TcpListener, ToSocketAddrs as _};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_agent::Config;
+use quorate_agent::resp::{Connection, Login, info_field, replicas_in, split_address, text_of};
 use toml::{Table, Value};
 
 use crate::exit::Failure;
 use crate::{input, output};
+use conf::{Monitored, SentinelFile};
 
-/// Directives whose effect would silently be missing.
-const UNSUPPORTED: [&str; 6] = [
-    "include",
-    "aclfile",
-    "user",
-    "notification-script",
-    "client-reconfig-script",
-    "rename-command",
-];
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Sentinel's default, and the agent's limits.
+const TTL_DEFAULT_MS: u64 = 30_000;
+const TTL_MIN_MS: u64 = 500;
+const TTL_MAX_MS: u64 = 600_000;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ImportArgs {
-    /// This host's `sentinel.conf`, as Sentinel has rewritten it.
+    /// This host's `sentinel.conf`.
     pub(super) file: PathBuf,
     /// The agent's name.
     #[arg(long, value_name = "NAME")]
@@ -32,172 +36,8 @@ pub(super) struct ImportArgs {
     pub(super) redis: Vec<input::List<(String, String)>>,
 }
 
-#[derive(Default)]
-struct Monitored {
-    primary: String,
-    replicas: BTreeSet<String>,
-    options: BTreeMap<String, String>,
-}
-
-#[derive(Default)]
-struct SentinelFile {
-    options: BTreeMap<String, String>,
-    sets: BTreeMap<String, Monitored>,
-    /// The ports of the other Sentinels.
-    others: BTreeSet<String>,
-    unsupported: BTreeSet<String>,
-    /// Whether an ACL rule gives the default user a password.
-    has_password: bool,
-}
-
-/// Splits a line as Redis does: by spaces, with both kinds of quotes.
-fn split_words(line: &str) -> Option<Vec<String>> {
-    let (mut words, mut bytes) = (Vec::new(), line.bytes().peekable());
-    while let Some(first) = bytes.find(|it| !it.is_ascii_whitespace()) {
-        let quote = Some(first).filter(|it| matches!(it, b'"' | b'\''));
-        let mut word = Vec::from_iter(quote.is_none().then_some(first));
-        loop {
-            word.push(match (bytes.next(), quote) {
-                (None, None) => break,
-                (None, Some(_)) => return None,
-                (Some(byte), None) if byte.is_ascii_whitespace() => break,
-                (byte, _) if byte == quote => break,
-                (Some(b'\\'), Some(b'\'')) => bytes.next_if_eq(&b'\'').unwrap_or(b'\\'),
-                (Some(b'\\'), Some(b'"')) => match bytes.next()? {
-                    b'n' => b'\n',
-                    b'r' => b'\r',
-                    b't' => b'\t',
-                    b'x' => u8::from_str_radix(
-                        str::from_utf8(&[bytes.next()?, bytes.next()?]).ok()?,
-                        16,
-                    )
-                    .ok()?,
-                    other => other,
-                },
-                (Some(byte), _) => byte,
-            });
-        }
-        words.push(String::from_utf8(word).ok()?);
-    }
-    Some(words)
-}
-
-impl SentinelFile {
-    fn parse(text: &str) -> Result<Self, String> {
-        let mut file = Self::default();
-        for (line, number) in text
-            .lines()
-            .zip(1..)
-            .filter(|(it, _)| !it.trim().starts_with('#'))
-        {
-            let words = split_words(line).ok_or_else(|| {
-                format!("line {number} has an open quote, or a value that is not UTF-8")
-            })?;
-            let is_sentinel = words
-                .first()
-                .is_some_and(|it| it.eq_ignore_ascii_case("sentinel"));
-            if let Some((name, values)) = words[usize::from(is_sentinel)..].split_first() {
-                let values: Vec<_> = values.iter().map(String::as_str).collect();
-                file.note(&name.to_ascii_lowercase(), &values);
-            }
-        }
-        Ok(file)
-    }
-
-    fn note(&mut self, name: &str, values: &[&str]) {
-        match (name, values) {
-            // Sentinel writes this line itself.
-            ("user", ["default", rules @ ..]) => {
-                self.has_password |= rules.iter().any(|it| it.starts_with(['#', '>']));
-            }
-            ("monitor", [set, host, port, _]) => self.set(set).primary = join_address(host, port),
-            ("known-replica" | "known-slave", [set, host, port]) => {
-                self.set(set).replicas.insert(join_address(host, port));
-            }
-            ("known-sentinel", [_, host, port, ..]) => {
-                self.others.insert(join_address(host, port));
-            }
-            ("rename-command", [set, old, new]) if old.eq_ignore_ascii_case("config") => {
-                self.set(set).options.insert(name.into(), (*new).into());
-            }
-            _ if UNSUPPORTED.contains(&name) => drop(self.unsupported.insert(name.into())),
-            ("auth-pass" | "auth-user" | "down-after-milliseconds", [set, value]) => {
-                self.set(set).options.insert(name.into(), (*value).into());
-            }
-            // Of several addresses, others reach the one that is not loopback.
-            ("bind", [first, ..]) => {
-                let mut hosts = values.iter().map(|it| it.trim_start_matches('-'));
-                let host = hosts.find(|it| !it.starts_with("127.") && *it != "::1");
-                self.options
-                    .insert(name.into(), host.unwrap_or(first).into());
-            }
-            (_, [value]) => drop(self.options.insert(name.into(), (*value).into())),
-            _ => {}
-        }
-    }
-
-    fn set(&mut self, name: &str) -> &mut Monitored {
-        self.sets.entry(name.into()).or_default()
-    }
-
-    fn option(&self, name: &str) -> Option<&str> {
-        let value = self.options.get(name).map(String::as_str);
-        value.filter(|it| !matches!(*it, "" | "0"))
-    }
-
-    fn tls(&self) -> Table {
-        let names = [
-            ("ca", "tls-ca-cert-file"),
-            ("cert", "tls-cert-file"),
-            ("key", "tls-key-file"),
-        ];
-        table(names.map(|(ours, theirs)| (ours, self.option(theirs))))
-    }
-
-    fn port(&self, own_host: &str) -> Table {
-        let port = self
-            .option("tls-port")
-            .or(self.option("port"))
-            .unwrap_or("26379");
-        let bind = self
-            .option("bind")
-            .map(|it| it.trim_end_matches('*'))
-            .filter(|it| !it.is_empty());
-        let listen = join_address(bind.unwrap_or("0.0.0.0"), port);
-        let announce = join_address(
-            self.option("announce-ip").unwrap_or(own_host),
-            self.option("announce-port").unwrap_or(port),
-        );
-        let mut sentinel = table([
-            ("listen", Some(listen.as_str())),
-            ("announce", Some(&announce)),
-            ("password", self.option("requirepass")),
-        ]);
-        if !self.others.is_empty() {
-            sentinel.insert("others".into(), Vec::from_iter(self.others.clone()).into());
-        }
-        if self.option("tls-port").is_some() {
-            sentinel.insert("tls".into(), self.tls().into());
-            let is_required = self.option("tls-auth-clients").is_none_or(|it| it == "yes");
-            sentinel.insert("require_client_cert".into(), is_required.into());
-        }
-        sentinel
-    }
-
-    fn database(&self, set: &Monitored, address: &str) -> Table {
-        let option = |name: &str| set.options.get(name).map(String::as_str);
-        let mut redis = table([
-            ("address", Some(address)),
-            ("user", option("auth-user")),
-            ("password", option("auth-pass")),
-            ("config_command", option("rename-command")),
-        ]);
-        if self.option("tls-replication") == Some("yes") {
-            redis.insert("tls".into(), self.tls().into());
-        }
-        let ttl = format!("{}ms", option("down-after-milliseconds").unwrap_or("30000"));
-        Table::from_iter([("ttl".into(), ttl.into()), ("redis".into(), redis.into())])
-    }
+fn warn(text: impl std::fmt::Display) {
+    output::note(format!("warning: {text}"));
 }
 
 fn table<const N: usize>(pairs: [(&str, Option<&str>); N]) -> Table {
@@ -207,88 +47,206 @@ fn table<const N: usize>(pairs: [(&str, Option<&str>); N]) -> Table {
         .collect()
 }
 
-fn is_local(address: &&String) -> bool {
+fn resolve(host: &str) -> Vec<IpAddr> {
+    let found = (host, 0).to_socket_addrs().into_iter().flatten();
+    found.map(|address| address.ip()).collect()
+}
+
+fn is_local(address: &str) -> bool {
     split_address(address).is_some_and(|(host, _)| TcpListener::bind((host, 0)).is_ok())
 }
 
+/// Whether two addresses are those of one instance, such as a name and its number.
+fn is_same(one: &str, other: &str) -> bool {
+    let both = split_address(one).zip(split_address(other));
+    both.is_some_and(|((host, port), (other, other_port))| {
+        let shares_ip = || resolve(host).iter().any(|ip| resolve(other).contains(ip));
+        port == other_port && (host == other || shares_ip())
+    })
+}
+
+/// A word as a shell needs it.
+fn quoted(word: &str) -> String {
+    match word.contains(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c)) {
+        true => format!("'{}'", word.replace('\'', r"'\''")),
+        false => word.into(),
+    }
+}
+
+fn tls(file: &SentinelFile) -> Table {
+    let path = |name| file.option(name).map(|path| file.absolute(path));
+    let ca = path("tls-ca-cert-file").or_else(|| path("tls-ca-cert-dir"));
+    let mut tls = table([
+        ("ca", ca.as_deref()),
+        ("cert", path("tls-cert-file").as_deref()),
+        ("key", path("tls-key-file").as_deref()),
+        ("client_cert", path("tls-client-cert-file").as_deref()),
+        ("client_key", path("tls-client-key-file").as_deref()),
+    ]);
+    // Sentinel checks only who has signed a certificate.
+    tls.insert("skip_name_check".into(), true.into());
+    tls
+}
+
+/// The table `redis`, without the address.
+fn redis_table(file: &SentinelFile, set: &Monitored) -> Table {
+    let mut redis = table([
+        ("user", set.option("sentinel auth-user")),
+        ("password", set.option("sentinel auth-pass")),
+        ("config_command", set.config_command.as_deref()),
+    ]);
+    if file.option("tls-replication") == Some("yes") {
+        redis.insert("tls".into(), tls(file).into());
+    }
+    redis
+}
+
+fn database_table(file: &SentinelFile, set: &Monitored, address: &str) -> Table {
+    let wanted = set.option("sentinel down-after-milliseconds");
+    let wanted_ms = wanted.map_or(TTL_DEFAULT_MS, |ms| ms.parse().expect("it was checked"));
+    let ttl_ms = wanted_ms.clamp(TTL_MIN_MS, TTL_MAX_MS);
+    if ttl_ms != wanted_ms {
+        warn(format!(
+            "`down-after-milliseconds` is {wanted_ms}, but the nearest TTL is {ttl_ms} ms"
+        ));
+    }
+    let mut redis = redis_table(file, set);
+    redis.insert("address".into(), address.into());
+    let mut database = table([("ttl", Some(&format!("{ttl_ms}ms")))]);
+    database.insert("redis".into(), redis.into());
+    if let Some(script) = set.option("sentinel client-reconfig-script") {
+        let script = file.absolute(script);
+        warn(format!(
+            "`{script}` will run as the agent's user; nobody else should be able to change it"
+        ));
+        database.insert("on_switch".into(), vec![script].into());
+    }
+    database
+}
+
+/// Asks for `INFO` with the login that the agent will use.
+fn ask(address: &str, redis: Table) -> io::Result<String> {
+    let login: Login = redis.try_into().map_err(io::Error::other)?;
+    let asked = async {
+        let mut connection = Connection::open(address, &login).await?;
+        connection.call(&["INFO", "replication"]).await
+    };
+    // The caller's thread may be that of a runtime.
+    let on_own_runtime = || {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_all().build()?;
+        runtime.block_on(async { tokio::time::timeout(ASK_TIMEOUT, asked).await? })
+    };
+    let reply = std::thread::scope(|scope| scope.spawn(on_own_runtime).join());
+    Ok(text_of(&reply.expect("asking does not panic")?))
+}
+
+/// The primary's replicas, or `None` if it is a replica itself. A file that a person wrote lists
+/// none, and Sentinel's lists those that are long gone.
+fn replicas(file: &SentinelFile, name: &str, set: &Monitored) -> Option<Vec<String>> {
+    let primary = &set.primary;
+    match ask(primary, redis_table(file, set)) {
+        Ok(info) if info_field(&info, "role") == Some("master") => Some(replicas_in(&info)),
+        Ok(_) => {
+            warn(format!("{primary} is not the primary of `{name}` any more"));
+            None
+        }
+        Err(error) => {
+            warn(format!(
+                "the agent could not ask the primary of `{name}` at {primary}: {error}"
+            ));
+            Some(set.replicas.iter().cloned().collect())
+        }
+    }
+}
+
 impl ImportArgs {
-    fn own_address(&self, name: &str, set: &Monitored) -> Result<String, Failure> {
+    fn own_address(&self, name: &str, set: &Monitored, more: &[String]) -> Result<String, Failure> {
         let mut named = input::List::all(&self.redis).into_iter();
-        let local: Vec<_> = set
-            .replicas
-            .iter()
-            .chain([&set.primary])
-            .filter(is_local)
-            .collect();
-        match (named.find(|(it, _)| it == name), &local[..]) {
-            (Some((_, address)), _) => Ok(address),
-            (None, [address]) => Ok((*address).clone()),
-            (None, all) => Err(Failure::usage(format!(
+        if let Some((_, address)) = named.find(|(set, _)| set == name) {
+            return Ok(address);
+        }
+        let mut local: Vec<&String> = Vec::new();
+        for address in [&set.primary].into_iter().chain(&set.replicas).chain(more) {
+            if is_local(address) && !local.iter().any(|known| is_same(known, address)) {
+                local.push(address);
+            }
+        }
+        match local[..] {
+            [address] => Ok(address.clone()),
+            _ => Err(Failure::usage(format!(
                 "{} servers of `{name}` have an address of this host",
-                all.len()
+                local.len()
             ))
             .with_hint(format!("name this agent's by `--redis {name}=HOST:PORT`"))),
         }
     }
 
+    fn check_names(&self, file: &SentinelFile) -> Result<(), Failure> {
+        crate::context::node_name(&self.node).map_err(|why| Failure::usage(format!("{why:#}")))?;
+        for (name, address) in input::List::all(&self.redis) {
+            let why = match split_address(&address) {
+                _ if !file.sets.contains_key(&name) => "the file monitors no such set",
+                None => "the address is not HOST:PORT, or [HOST]:PORT for IPv6",
+                Some(_) => continue,
+            };
+            return Err(Failure::usage(format!("--redis {name}={address}: {why}")));
+        }
+        Ok(())
+    }
+
+    /// What to run next for a set. Only the primary's host knows that agent's name.
+    fn next_steps(&self, name: &str, primary: &str, own: &str, replica_count: usize) -> String {
+        if !is_same(own, primary) {
+            return format!("The file of the primary, {primary}, says how to create `{name}`.");
+        }
+        let (set, node) = (quoted(name), quoted(&self.node));
+        match replica_count {
+            0 => format!("No replica of `{name}` is known. A set needs at least one."),
+            _ => format!(
+                "Once all agents run: quorate redis create {set} --primary {node} --replicas {}",
+                replica_count + 1
+            ),
+        }
+    }
+
     /// The text of the agent's file. Warnings go to standard error.
     pub(super) fn agent_file(&self) -> Result<String, Failure> {
-        let wrong = |why: String| Failure::usage(format!("`{}`: {why}", self.file.display()));
-        let text = input::read_text(&self.file).map_err(|error| wrong(error.to_string()))?;
-        let file = SentinelFile::parse(&text).map_err(wrong)?;
-        let (mut databases, mut notes, mut own_host) = (Table::new(), String::new(), None);
-        for (name, set) in file.sets.iter().filter(|(_, it)| !it.primary.is_empty()) {
-            let address = self.own_address(name, set)?;
-            databases.insert(name.clone(), file.database(set, &address).into());
-            own_host = split_address(&address).map(|(host, _)| host.to_owned());
-            let node = if address == set.primary {
-                &self.node
-            } else {
-                "NODE"
-            };
-            let note = format!(
-                "# The primary is {}: quorate redis create {name} --primary {node} --replicas {}",
-                set.primary,
-                set.replicas.len() + 1
+        let file = SentinelFile::read(&self.file).map_err(Failure::usage)?;
+        self.check_names(&file)?;
+        let (mut databases, mut notes, mut hosts) = (Table::new(), Vec::new(), BTreeSet::new());
+        for (name, set) in &file.sets {
+            let replicas = replicas(&file, name, set);
+            let address = self.own_address(name, set, replicas.as_deref().unwrap_or_default())?;
+            databases.insert(name.clone(), database_table(&file, set, &address).into());
+            notes.extend(
+                replicas.map(|all| self.next_steps(name, &set.primary, &address, all.len())),
             );
-            notes += &(note.replace(char::is_control, " ") + "\n");
+            hosts.extend(split_address(&address).map(|(host, _)| host.to_owned()));
         }
-        let own_host = own_host.ok_or_else(|| {
-            wrong("it has no line `sentinel monitor NAME HOST PORT QUORUM`".into())
-        })?;
-        for name in &file.unsupported {
-            output::note(format!("warning: `{name}` is not carried over"));
-        }
-        if file.has_password && file.option("requirepass").is_none() {
-            output::note(
-                "warning: the port's password is not carried over; set `sentinel.password`",
-            );
-        }
-        if file.option("tls-port").is_some() && file.options.get("port").is_none_or(|it| it != "0")
-        {
-            output::note(
-                "warning: `port` is not carried over; the agent listens on `tls-port` only",
-            );
+        let own_host = hosts.first().expect("the file monitors a set");
+        let port = port::table_of(&file, own_host).map_err(Failure::usage)?;
+        notes.extend(file.sets.keys().map(|name| port::status_note(name, &port)));
+        for name in &file.dropped {
+            warn(format!("`{name}` is not carried over"));
         }
         let mut agent = table([("node", Some(self.node.as_str()))]);
-        agent.insert("sentinel".into(), file.port(&own_host).into());
+        agent.insert("sentinel".into(), port.into());
         agent.insert("databases".into(), databases.into());
-        Ok(format!("{notes}\n{agent}"))
+        if let Err(error) = Config::parse(&agent.to_string()) {
+            let error = anyhow::Error::new(error);
+            warn(format!(
+                "the agent will not start with this file: {error:#}"
+            ));
+        }
+        let mut text = String::new();
+        for note in notes {
+            writeln!(text, "# {}", note.replace(char::is_control, " ")).expect("it is a string");
+        }
+        Ok(format!("{text}\n{agent}"))
     }
 
     pub(super) fn run(&self) -> anyhow::Result<u8> {
         output::print(&self.agent_file()?).map(|()| 0)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::split_words;
-
-    #[test]
-    fn words_are_split_as_redis_splits_them() {
-        let words = split_words(r#" a  "b \"c\" \xc3\xa4" 'd\'e\n' "" f#g"#).unwrap();
-        assert_eq!(words, ["a", "b \"c\" ä", "d'e\\n", "", "f#g"]);
-        assert_eq!(split_words("a \"b"), None);
     }
 }

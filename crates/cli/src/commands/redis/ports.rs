@@ -31,20 +31,26 @@ pub(super) struct PortArgs {
     /// Its key.
     #[arg(long, value_name = "FILE", requires = "sentinel_cert")]
     sentinel_key: Option<PathBuf>,
+    /// Accept their certificates even if those do not name their hosts.
+    #[arg(long, requires = "sentinel_ca")]
+    sentinel_skip_name_check: bool,
 }
 
 impl PortArgs {
     fn login(&self, context: &Context) -> Login {
         let default = context.port_login().clone();
         let (cert, key) = (self.sentinel_cert.clone(), self.sentinel_key.clone());
+        let tls = self.sentinel_ca.clone().map(|ca| TlsFiles {
+            ca,
+            cert,
+            key,
+            skip_name_check: self.sentinel_skip_name_check,
+            ..TlsFiles::default()
+        });
         Login {
             user: self.sentinel_user.clone().or(default.user),
             password: self.sentinel_password.clone().or(default.password),
-            tls: self
-                .sentinel_ca
-                .clone()
-                .map(|ca| TlsFiles { ca, cert, key })
-                .or(default.tls),
+            tls: tls.or(default.tls),
         }
     }
 
