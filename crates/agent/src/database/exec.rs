@@ -95,7 +95,7 @@ impl Exec {
         Ok(())
     }
 
-    /// A step may have stopped the database to work on its files. `follow` would start it.
+    /// A step may have stopped the database to work on its files. A change of role may start it.
     async fn check_not_stopped_by_step(&self) -> Result<(), String> {
         match self.handle.has_running_step() {
             true => self.run("health", &self.config.health, &[]).await.map(drop),
@@ -112,9 +112,11 @@ impl Exec {
         match order {
             Order::Park if self.role != Role::Parked => {
                 self.demote().await?;
-                self.run("stop_following", &self.config.stop_following, &[])
-                    .await?;
-                self.role = Role::Parked;
+                if self.check_not_stopped_by_step().await.is_ok() {
+                    self.run("stop_following", &self.config.stop_following, &[])
+                        .await?;
+                    self.role = Role::Parked;
+                }
             }
             Order::Follow { token, address }
                 if !self.role.is_linked() || self.token != *token || self.is_stuck() =>
@@ -152,12 +154,14 @@ impl Exec {
     /// A check that hangs must not hold up the order to stop a primary.
     async fn observe(&mut self, limit: Duration) -> Result<Observation, String> {
         let check = async {
-            self.run("health", &self.config.health, &[]).await?;
+            if self.config.health != self.config.position {
+                self.run("health", &self.config.health, &[]).await?;
+            }
             self.position().await
         };
         let checked = tokio::time::timeout(limit, check).await;
         let (run, position) =
-            checked.map_err(|_| "`health` and `position` do not end within the TTL")??;
+            checked.map_err(|_| "`health` and `position` take too long for the TTL")??;
         if self.copy.replace(run.clone()).is_some_and(|it| it != run) {
             self.role = Role::Unknown;
         }
@@ -187,7 +191,7 @@ impl Exec {
         let limit = match order {
             // A slow promotion outlasts its order's deadline, which has been extended since.
             Order::Lead { until, .. } if !was_primary => {
-                until.since(boot_time()).max(self.handle.ttl / 4)
+                until.since(boot_time()).max(self.handle.ttl / 2)
             }
             Order::Lead { until, .. } | Order::Quiesce { until } => until.since(boot_time()),
             _ => self.handle.ttl,

@@ -18,6 +18,7 @@ mod deposing;
 mod disk;
 mod divergence;
 mod example;
+mod exec_driver;
 mod founding;
 mod hosts;
 mod identity;

@@ -9,6 +9,7 @@ pub(crate) mod cluster;
 pub(crate) mod etcd;
 pub(crate) mod nodes;
 pub(crate) mod process;
+pub(crate) mod redis_exec;
 pub(crate) mod redis_set;
 pub(crate) mod resources;
 pub(crate) mod servers;
