@@ -18,6 +18,7 @@ mod memory;
 mod op_mongodb;
 mod op_redis;
 mod overload;
+mod postgresql;
 mod queues;
 mod redis_demo;
 mod redis_exec;
