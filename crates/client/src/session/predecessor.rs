@@ -49,7 +49,7 @@ impl Client {
 }
 
 async fn close(mut stream: Stream) -> Result<(), ApiError> {
-    // It stands for the dead process's counter.
+    // The dead process's request counter is unknown. Servers take this value as "no counter".
     let request_seq = u64::MAX;
     // If the stream has ended, reading says so.
     let _ = stream.up.send(NodeUp::Close { request_seq }).await;
