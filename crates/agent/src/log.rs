@@ -40,6 +40,14 @@ pub fn log(line: &str) {
     STDERR.write(&quorate_text::printable(line));
 }
 
+/// An error's message, followed by that of its source.
+pub(crate) fn with_cause(error: &impl std::error::Error) -> String {
+    match error.source() {
+        Some(cause) => format!("{error}: {cause}"),
+        None => error.to_string(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::io::{BufRead, BufReader};

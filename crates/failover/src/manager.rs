@@ -2,8 +2,8 @@
 //!
 //! Each of `database`, `session`, `peers`, `sync` and `tenure` (with `handover` and
 //! `member_change`) owns a part of the state. The rules that combine them are in `lead` for the
-//! primary, in `follow` for a replica, in `links` for promises without agents, and in `leave` for an
-//! agent that exits. `view` shows the result.
+//! primary, in `follow` for a replica, in `stand` for contending, in `links` for promises without
+//! agents, and in `leave` for an agent that exits. `view` shows the result.
 
 mod database;
 mod follow;
@@ -15,6 +15,7 @@ mod member_change;
 mod peers;
 mod predecessor;
 mod session;
+mod stand;
 mod sync;
 mod tenure;
 mod view;
@@ -22,12 +23,12 @@ mod view;
 use std::time::Duration;
 
 use quorate_types::{
-    Assignment, ContenderSpec, DataId, DataPosition, FencingToken, NodeName, Position,
-    ReplicaReport, ReplicaRole, ShardId, Time, stable_hash,
+    Assignment, DataId, DataPosition, FencingToken, NodeName, Position, ReplicaReport, ShardId,
+    Time, stable_hash,
 };
 
-use crate::driver::{Log, Observation, Order, Outage, Role};
-use crate::status::{Promise, Question, Serving, Status};
+use crate::driver::{Observation, Order, Outage};
+use crate::status::{Promise, Question, Serving};
 use crate::stored::{LastSession, Stored};
 use database::Database;
 use follow::REJOIN_TIMEOUT;
@@ -40,8 +41,6 @@ use tenure::{Lead, Tenure};
 const URGENT_INTERVAL: Duration = Duration::from_millis(4);
 /// A change of members takes several rounds of questions, which must not grow with the TTL.
 const ASK_INTERVAL_MAX: Duration = Duration::from_millis(500);
-/// More than any difference of priorities in use.
-const NEWER_PENALTY: i32 = 1 << 30;
 
 /// What does not change while an agent runs.
 #[derive(Clone, Debug)]
@@ -351,25 +350,6 @@ impl Manager {
         lead.check_invariants(now, assignment, stored.confirmed);
     }
 
-    /// Whether an operator has chosen another node's data.
-    fn is_passed_over(&self) -> bool {
-        let winner = self.options.winner.as_ref();
-        winner.is_some_and(|node| *node != self.settings.node)
-    }
-
-    /// A database that is newer than another ranks below all that are not, since the other may be
-    /// unable to copy it.
-    fn priority(&self, seen: &Observation) -> i32 {
-        let is_older = |peer: &Status| !peer.version.is_empty() && peer.version < seen.version;
-        match self.peers.all().any(is_older) {
-            true if seen.priority > i32::MIN => seen
-                .priority
-                .saturating_sub(NEWER_PENALTY)
-                .max(i32::MIN + 1),
-            _ => seen.priority,
-        }
-    }
-
     fn raise_fence(&mut self, token: FencingToken) {
         self.stored.fence = self.stored.fence.max(token);
     }
@@ -407,69 +387,6 @@ impl Manager {
             self.session.report_soon(now);
         }
         self.note_sync(now);
-    }
-
-    /// Why the agent leaves a database alone that it has never managed.
-    fn reason_to_abstain(&self, seen: &Observation) -> Option<&'static str> {
-        let Some(set) = self.session.set() else {
-            return Some("the servers have given it no replica");
-        };
-        let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
-        // An agent that has lost its file learns from its peers that the data is the set's.
-        let is_ours = matches!(seen.log, Log::History { .. })
-            && self.stored.exact_position(&seen.log).is_some();
-        let is_first = set.members.is_empty();
-        if is_first && self.options.first_primary.as_ref() != Some(&self.settings.node) {
-            // Whoever stands first is elected, and the others copy its data.
-            Some("it waits for the first primary")
-        } else if is_first && seen.role.is_linked() {
-            Some("it is to be the first primary, but replicates from another")
-        } else if !is_first && seen.role == Role::Primary && has_data && !is_ours {
-            Some(
-                "it is a primary with data of its own; \
-                 to have that replaced, run `REPLICAOF 127.0.0.1 0` there",
-            )
-        } else {
-            None
-        }
-    }
-
-    /// Stands with this copy, and asks for it to become a member.
-    fn report_copy(&mut self, now: Time) {
-        let (Some(seen), Some(assignment)) =
-            (self.database.current(now), self.session.assignment())
-        else {
-            return;
-        };
-        let abstains = !self.stored.is_managed && self.reason_to_abstain(seen).is_some();
-        if abstains || !self.session.is_report_due(now) || self.leaving_since.is_some() {
-            return;
-        }
-        let shard = assignment.shard.clone();
-        let data = self.stored.data().expect("the database was observed");
-        let report = if assignment.standing != Some(data) {
-            let mut spec = ContenderSpec {
-                priority: self.priority(seen),
-                ..ContenderSpec::default()
-            };
-            spec.configuration.endpoints = vec![seen.address.clone(), self.settings.port.clone()];
-            // The first primary goes on serving until it is polled.
-            self.stored.is_managed |= !assignment.set.members.is_empty();
-            self.session.note_report(now, Some(spec.priority));
-            ReplicaReport::Stand { shard, data, spec }
-        } else if assignment.role == ReplicaRole::Loading && self.leader(now).is_some() {
-            self.session.note_report(now, None);
-            // It has to be a member before it may replicate, since `WAIT` counts every replica.
-            // The leader confirms that only when other members have the earlier writes.
-            ReplicaReport::Progress {
-                shard,
-                data,
-                is_loaded: true,
-            }
-        } else {
-            return;
-        };
-        self.outputs.push(Output::Report(report));
     }
 
     fn order_interval(&self, now: Time) -> Duration {

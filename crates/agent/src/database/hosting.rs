@@ -12,7 +12,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::log::log;
+use crate::log::{log, with_cause};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const GROUP_INTERVAL: Duration = Duration::from_secs(1);
@@ -89,9 +89,10 @@ async fn close_abandoned(client: &Client, session: SessionKey) {
 /// Logs each new reason once.
 fn warn(set: &GroupName, error: &Error, last: &mut Option<ErrorKind>) {
     if last.replace(error.kind().clone()).as_ref() != Some(error.kind()) {
-        let cause = std::error::Error::source(error).map(|cause| format!(": {cause}"));
-        let cause = cause.unwrap_or_default();
-        log(&format!("{set}: warning: {error}{cause}; trying again"));
+        log(&format!(
+            "{set}: warning: {}; trying again",
+            with_cause(error)
+        ));
     }
 }
 

@@ -81,13 +81,15 @@ async fn replicas_of(primary: &str, login: &Login, own: &Status) -> io::Result<V
     let addresses = replicas_in(&info(primary, login).await?);
     let answers = join_all(addresses.iter().map(|address| info(address, login))).await;
     let replicas = addresses.into_iter().zip(answers);
-    let status = |(address, info): (_, io::Result<_>)| status(address, info.ok(), primary, own);
+    let status = |(address, info): (_, io::Result<String>)| {
+        status(address, info.as_deref().ok(), primary, own)
+    };
     Ok(replicas.map(status).collect())
 }
 
 /// What the replica's agent would say. The port reads none of the fields that are left as in `own`.
-fn status(address: String, info: Option<String>, primary: &str, own: &Status) -> Status {
-    let field = |name| info_field(info.as_deref()?, name);
+fn status(address: String, info: Option<&str>, primary: &str, own: &Status) -> Status {
+    let field = |name| info_field(info?, name);
     let priority = field("slave_priority").and_then(|it| it.parse::<i32>().ok());
     let offset = field("slave_repl_offset").and_then(|it| it.parse().ok());
     Status {

@@ -134,10 +134,8 @@ async fn fail_over(port: &Port, database: &Handle) -> Result<Reply, Reply> {
     let ordered = port
         .client
         .transfer_group(&database.shard, None, TransferMode::Handover);
-    ordered.await.map(|_| Reply::ok()).map_err(|error| {
-        let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
-        Reply::error(format!("ERR {error}{}", cause.unwrap_or_default()))
-    })
+    let refusal = |error| Reply::error(format!("ERR {}", crate::log::with_cause(&error)));
+    ordered.await.map(|_| Reply::ok()).map_err(refusal)
 }
 
 fn info(port: &Port) -> String {
