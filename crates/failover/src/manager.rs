@@ -74,6 +74,8 @@ pub enum Output {
     Release(FencingToken, Option<Position>),
     /// Decline this tenure's handover.
     Decline(FencingToken),
+    /// Report this tenure's holder as faulty. A majority of such reports revokes the tenure.
+    Suspect(FencingToken),
     /// Withdraw from the group, which makes the servers ask for a handover.
     Withdraw,
     /// Ask each peer, and give the answers to [`Manager::on_answer`].
@@ -271,6 +273,7 @@ impl Manager {
             }
             self.session = Session::default();
         }
+        self.step_suspicion(now);
         self.step_poll(now);
         self.report_copy(now);
         self.give_order(now);

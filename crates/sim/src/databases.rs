@@ -34,7 +34,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 23] = [
+pub const EXPECTED: [&str; 24] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -46,6 +46,7 @@ pub const EXPECTED: [&str; 23] = [
     "writes without the servers",
     "writes without any agent",
     "agents stopped for long",
+    "primaries deposed",
     "promotions",
     "partial syncs",
     "full syncs",

@@ -9,7 +9,8 @@ use std::time::Duration;
 use quorate_client::api::GroupDetail;
 use quorate_client::{
     Cause, Client, FencingToken, GroupName, Leadership, LostCause, NodeName, NodeSpec,
-    ReplicaDirective, ReplicaReport, Session, SessionEvent, SessionOptions, Time, boot_time,
+    ReplicaDirective, ReplicaReport, Session, SessionEvent, SessionOptions, TenureId, Time,
+    boot_time,
 };
 use quorate_failover::{
     Manager, Observation, Order, Outage, Output, Question, Role, SetOptions, Settings, Status,
@@ -66,6 +67,8 @@ struct Backbone {
     session: Option<Session>,
     /// The session's last tenure as the leader.
     leadership: Option<Leadership>,
+    /// The group's tenure at the last read, with its token.
+    tenure: Option<(TenureId, FencingToken)>,
     has_group: bool,
     is_paused: bool,
     refuses_login: bool,
@@ -219,6 +222,7 @@ impl Runner {
                 hosting: None,
                 session: None,
                 leadership: None,
+                tenure: None,
                 has_group: false,
                 is_paused: false,
                 refuses_login: false,
@@ -289,6 +293,15 @@ impl Runner {
         }
     }
 
+    fn suspect(&mut self, token: FencingToken) {
+        let tenure = (self.backbone.tenure.clone()).filter(|tenure| tenure.1 == token);
+        if let Some((session, (tenure, _))) = self.backbone.session.clone().zip(tenure) {
+            let reason = "its agent does not answer this replica's agent";
+            self.tasks
+                .spawn(async move { drop(session.report_faulty(&tenure, reason).await) });
+        }
+    }
+
     fn warning(&self) -> Option<String> {
         let own =
             "the servers refuse the agent's login; correct `login.password`, and reload the agent";
@@ -331,6 +344,7 @@ impl Runner {
     fn on_group(&mut self, detail: GroupDetail) {
         let (group, contenders) = (detail.group, detail.contenders);
         self.backbone.has_group = true;
+        self.backbone.tenure = Some((group.state.tenure_id(), group.state.token));
         self.manager.on_contact(boot_time());
         let node_in = |label| NodeName::new(setting(&group.spec, label)?).ok();
         self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
@@ -498,6 +512,7 @@ impl Runner {
                 Output::Report(report) => self.report(report),
                 Output::Release(token, at) => drop(self.leadership(token).map(|it| it.release(at))),
                 Output::Decline(token) => drop(self.leadership(token).map(Leadership::decline)),
+                Output::Suspect(token) => self.suspect(token),
                 Output::Withdraw => self.withdraw(),
                 Output::Ask(question) => self.peers.asked.send_modify(|(last, news)| {
                     (*last, *news) = (question, *news + u64::from(question.has_news));

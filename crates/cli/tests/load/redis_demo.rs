@@ -26,6 +26,15 @@ fn demo_sees_sentinel_lose_what_quorate_keeps() {
 }
 
 #[test]
+fn primary_that_reaches_only_the_servers_is_replaced() {
+    reserve_processes(9);
+    if has_redis() {
+        let runs = demo(&["--events", "cut-from-replicas", "--without-sentinel"]);
+        assert_eq!(runs[0]["lost_confirmed"], 0, "{runs:?}");
+    }
+}
+
+#[test]
 fn demo_says_how_to_install_redis() {
     reserve_processes(9);
     let said = run(quorate().args(["demo", "redis", "--redis-server", "no-such-redis"]));

@@ -153,6 +153,29 @@ impl Manager {
             && (self.session.is_cut_off(now) || self.stored.fence > own)
     }
 
+    /// The tenure of a primary that reaches the servers but not this node, if enough members are in
+    /// reach to elect another and to follow it.
+    fn unreachable_primary(&self, now: Time) -> Option<FencingToken> {
+        let (leader, set) = self.session.leader().zip(self.session.set())?;
+        let is_heard = leader.node == self.settings.node
+            || self.peers.fresh(now).any(|peer| peer.node == leader.node)
+            || self.is_promised(now);
+        let voters = self.peers.fresh(now).filter(|peer| peer.has_vote(set));
+        let are_enough = voters.count() + 1 >= set.answers_needed().max(set.acks as usize + 1);
+        (!is_heard && are_enough && self.is_member() && !self.options.is_paused)
+            .then_some(leader.token)
+    }
+
+    pub(super) fn step_suspicion(&mut self, now: Time) {
+        let Some(token) = self.unreachable_primary(now) else {
+            return self.session.trust_leader();
+        };
+        // By then the session of a lost host has ended.
+        if self.session.suspect_leader(now, self.settings.ttl / 4) {
+            self.outputs.push(Output::Suspect(token));
+        }
+    }
+
     /// Whether a promise of either kind keeps this node from answering a poll.
     pub(super) fn is_promised(&self, now: Time) -> bool {
         now < self.promised_until.max(self.link_promised_until())

@@ -23,6 +23,8 @@ pub(super) struct Session {
     priority: Option<i32>,
     /// The earliest time for the next report about the copy.
     report_at: Time,
+    /// When this node reports the leader, if that stays out of its reach.
+    suspects_at: Option<Time>,
     /// The servers have ended the session, but its primary goes on by promises.
     is_lost: bool,
 }
@@ -45,6 +47,9 @@ pub(super) enum PollPhase {
 
 impl Session {
     pub(super) fn assign(&mut self, now: Time, assignment: Assignment) {
+        if self.leader() != assignment.leader.as_ref() {
+            self.suspects_at = None;
+        }
         self.assignment = Some(assignment);
         self.report_soon(now);
     }
@@ -132,6 +137,21 @@ impl Session {
         } else {
             FencingToken::ZERO
         }
+    }
+
+    pub(super) fn trust_leader(&mut self) {
+        self.suspects_at = None;
+    }
+
+    /// Call it while the leader is out of reach. Returns whether a report is due: after `delay`, and
+    /// then at intervals, since the servers forget it.
+    pub(super) fn suspect_leader(&mut self, now: Time, delay: Duration) -> bool {
+        let due_at = self.suspects_at.get_or_insert(now + delay);
+        let is_due = now >= *due_at;
+        if is_due {
+            *due_at = now + REPORT_INTERVAL;
+        }
+        is_due
     }
 
     /// The servers take a priority only once in a session.

@@ -10,7 +10,7 @@ use quorate_types::{
     Time,
 };
 
-use super::servers::set;
+use super::servers::{set, shard};
 use super::{Client, HOSTS, Message, SERVERS, TTL_MS, World};
 
 pub(super) enum Directive {
@@ -262,6 +262,7 @@ impl World {
             }
             Output::Release(token, position) => (token, Report::Released { position }),
             Output::Decline(token) => (token, Report::Declined),
+            Output::Suspect(token) => return self.report_faulty(at, token, arrival_ms),
             Output::Withdraw => unreachable!("no agent is told to stop"),
         };
         if let Some(session) = &mut self.agent(at).session
@@ -270,6 +271,21 @@ impl World {
             let report = Command::Report {
                 session: session.key,
                 reports: vec![(tenure, report)],
+            };
+            session.up.push_back((arrival_ms, report));
+        }
+    }
+
+    fn report_faulty(&mut self, at: usize, token: FencingToken, arrival_ms: u64) {
+        let group = self.cluster.state().group(&shard());
+        let tenure = group.filter(|group| group.token_last == token);
+        if let Some(tenure) = tenure.and_then(|group| group.tenure_key())
+            && let Some(session) = &mut self.agent(at).session
+        {
+            let report = Command::ReportFaulty {
+                session: session.key,
+                tenure,
+                reason: "out of reach".into(),
             };
             session.up.push_back((arrival_ms, report));
         }

@@ -70,7 +70,7 @@ impl World {
             Weather::Switches => 1,
             Weather::Recovering if self.random.u8(..12) == 0 => 19,
             _ if self.random.u8(..20) == 0 => 20,
-            _ if self.random.u8(..15) == 0 => 22,
+            _ if self.random.u8(..10) == 0 => self.random.u8(22..24),
             _ => self.random.u8(..17),
         };
         self.trace(|| format!("FAULT {fault} at n{at} until {until_ms}"));
@@ -96,6 +96,11 @@ impl World {
             20 => self.crash_synced_primary(until_ms),
             21 => self.stop_agents(FAULTY_MS.end),
             22 => self.lead_by_links(),
+            23 => {
+                let links = (0..HOSTS).map(|other| (at.min(other), at.max(other)));
+                self.cuts
+                    .extend(links.map(|link| (link, until_ms + 2 * TTL_MS)));
+            }
             _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }

@@ -128,6 +128,7 @@ impl World {
                 Event::ReplicaDirective {
                     session, directive, ..
                 } => self.send_down(*session, Directive::Replica(directive.as_ref().clone())),
+                Event::HolderDeposed { .. } => self.count("primaries deposed"),
                 Event::Transition {
                     to: Phase::Active,
                     tenure,

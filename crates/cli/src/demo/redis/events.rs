@@ -20,6 +20,7 @@ pub(super) enum Event {
     Frozen,
     HostLost,
     CutOff,
+    CutFromReplicas,
     Switch,
     RestartedEmpty,
     ServersDown,
@@ -48,6 +49,7 @@ impl Event {
             Self::Frozen => "primary frozen for 6 s",
             Self::HostLost => "primary's host lost",
             Self::CutOff => "primary cut off with a client for 15 s",
+            Self::CutFromReplicas => "primary reaches only Quorate's servers",
             Self::Switch => "planned switch",
             Self::RestartedEmpty => "primary restarts empty",
             Self::ServersDown => "all servers or Sentinels down for 60 s",
@@ -91,6 +93,12 @@ impl Event {
                 lab.isolate(old);
                 witness.write_beside(lab.nodes[old]);
                 Some(15)
+            }
+            Self::CutFromReplicas => {
+                lab.cut_from_replicas(old);
+                sleep(Duration::from_millis(500)).await;
+                until_served(&mut lab, &witness, WRITES).await?;
+                Some(0)
             }
             Self::Switch => {
                 lab.switch_from(old).await?;

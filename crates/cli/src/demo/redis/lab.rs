@@ -270,8 +270,14 @@ impl Lab {
     }
 
     pub(super) fn isolate(&self, at: usize) {
+        self.cut_from_replicas(at);
+        self.network.cut(Host::Node(at), Host::Servers);
+    }
+
+    /// Also cuts it from the clients.
+    pub(super) fn cut_from_replicas(&self, at: usize) {
         let others = (0..NODES).filter(|it| *it != at).map(Host::Node);
-        for other in others.chain([Host::Servers, Host::Outside]) {
+        for other in others.chain([Host::Outside]) {
             self.network.cut(Host::Node(at), other);
         }
     }
