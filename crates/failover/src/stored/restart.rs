@@ -37,12 +37,12 @@ impl Stored {
         let (copy, Log::History { id, loaded, .. }) = (self.copy.as_ref()?, log) else {
             return None;
         };
-        let Some((mut position, loaded)) = self.loaded(log) else {
+        let Some((mut position, _)) = self.loaded(log) else {
             let (history, offset) = loaded.as_ref()?.before.as_ref()?;
             let is_origin = copy.origin.as_ref() == Some(id);
             return self.position_in(history, *offset).filter(|_| is_origin);
         };
-        if copy.is_complete || loaded.is_synced && !loaded.is_exact {
+        if copy.is_complete {
             position.offset = position.offset.saturating_add(UNFILED_BYTES_MAX);
         }
         Some(position)
@@ -133,6 +133,8 @@ mod tests {
         for (file, rank, is_kept) in [
             (file("b", 50, true, true), 50 + UNFILED_BYTES_MAX, true),
             (file("b", 40, true, true), 40, false),
+            // As `redis-check-aof --fix` leaves it.
+            (file("b", 40, false, true), 40, false),
             (file("b", 60, true, false), 60, false),
             (file("unknown", 60, true, true), 30, false),
             (None, 1, false),
