@@ -313,8 +313,7 @@ impl Manager {
             !self.database.is_down(now)
                 && !self.makes_way(now)
                 && !self.parks_for_predecessor()
-                // Until then the old primary may take writes, and `accept-loss` must wait.
-                && (!self.is_passed_over() || self.is_promised(now))
+                && !self.stands_aside(now)
                 && self.session.accepts_priority(self.priority(seen))
         };
         !self.session.is_lost()

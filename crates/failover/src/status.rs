@@ -162,6 +162,9 @@ pub struct View {
 pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
 
 impl Status {
+    /// The problem of a database that is parked for another one's data, and bound by no promise.
+    pub const STANDS_ASIDE: &str = "an operator has chosen another instance's data";
+
     /// The database's role, for people.
     #[must_use]
     pub fn role_name(&self) -> &'static str {

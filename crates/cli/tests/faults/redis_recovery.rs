@@ -171,6 +171,10 @@ fn set_is_restored_from_a_backup_on_a_replica_or_on_its_primary() {
         let note = notes.next().unwrap().unwrap();
         assert!(note.contains("put the backup"), "{note}");
         set.nodes[chosen].redis = None;
+        in_home(&set, chosen, "rm -f dump.rdb");
+        set.start_redis(chosen);
+        assert!(notes.next().unwrap().unwrap().contains("restarted empty"));
+        set.nodes[chosen].redis = None;
         in_home(&set, chosen, "cp ../backup.rdb dump.rdb");
         set.start_redis(chosen);
         assert!(restore.wait().unwrap().success(), "{:?}", notes.next());
@@ -203,4 +207,46 @@ fn position_of_a_file_ends_with_the_flush_for_a_sync_that_fails() {
         (set.redis(1, &["dbsize"]) == "0").then_some(())
     });
     assert!(!has_position());
+}
+
+#[test]
+fn no_winner_is_chosen_while_an_instance_may_run_without_its_agent() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    set.wait_linked();
+    (set.nodes[0].agent, set.nodes[2].agent) = (None, None);
+    eventually("their sessions have ended", || {
+        let status = set.run(&["status", "db"]).out;
+        (status.matches("its agent is down").count() >= 2 && !status.contains("ask redis"))
+            .then_some(())
+    });
+    for verb in ["elect", "restore"] {
+        set.run(&[verb, "db", "n1"]).hints("--stopped n");
+    }
+    set.write(0, "last");
+    (set.nodes[0].redis, set.nodes[2].redis) = (None, None);
+    set.run(&["elect", "db", "n1", "--stopped", "n0,n2"]).ok();
+    assert_eq!(set.redis(1, &["incr", "last"]), "2");
+}
+
+#[test]
+fn synced_file_that_has_lost_its_end_does_not_win() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    (0..3).for_each(|n| await_files(&set, n));
+    ["kept", "cut-off"].iter().for_each(|key| set.write(0, key));
+    cut_power(&mut set);
+    let files = std::fs::read_dir(set.nodes[0].home.join("appendonlydir")).unwrap();
+    let mut paths = files.map(|file| file.unwrap().path());
+    let path = paths.find(|path| path.to_str().unwrap().ends_with("incr.aof"));
+    let (path, end) = (path.unwrap(), b"kept\r\n$1\r\n1\r\n");
+    let bytes = std::fs::read(&path).unwrap();
+    let at = bytes.windows(end.len()).position(|it| it == end).unwrap();
+    std::fs::write(path, &bytes[..at + end.len()]).unwrap();
+    start_all(&mut set);
+    assert_eq!(set.redis(set.wait_well(), &["get", "cut-off"]), "1");
 }

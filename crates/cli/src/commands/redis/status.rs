@@ -84,7 +84,7 @@ fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> V
             "no primary has answered, but a replica follows one; it may take writes while its agent is down, or out of the servers' reach".into(),
         ),
         None => warnings.push(format!(
-            "no primary has answered; see `quorate why {}`, and if instances are lost for good `quorate accept-loss {}`",
+            "no primary has answered; see `quorate why {}`, and if instances are lost for good, and stopped, `quorate accept-loss {}`",
             set.shard, set.name
         )),
         Some(primary) if primary.attached as usize > followers => warnings.push(

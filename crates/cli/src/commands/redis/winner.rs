@@ -3,11 +3,14 @@
 //! A label makes all other agents park their instances and close their sessions. The chosen one is
 //! then the only survivor, and `accept-loss` elects it, with the approvals that this needs.
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use quorate_agent::database::WINNER_LABEL;
 use quorate_client::api::GroupDetail;
-use quorate_client::{ApiErrorKind, Client, DataId, NodeName, ReplicaStatus};
+use quorate_client::{
+    ApiErrorKind, Client, DataId, DataPosition, NodeHealth, NodeName, ReplicaStatus,
+};
 use quorate_failover::Status;
 
 use super::ports::PortArgs;
@@ -18,11 +21,17 @@ use crate::output;
 
 /// How long a person may take to put a backup in place, and Redis to load it.
 const RESTART_TIMEOUT: Duration = Duration::from_hours(2);
+/// The other agents may have to wait out a promise first.
+const PARK_TIMEOUT_MIN: Duration = Duration::from_mins(2);
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct WinnerArgs {
     #[command(flatten)]
     chosen: NodeArgs,
+    /// Nodes whose Redis you have stopped, or whose host is off. One that still runs may stay a
+    /// second primary.
+    #[arg(long, value_name = "NODE,...", value_delimiter = ',')]
+    stopped: Vec<String>,
     #[command(flatten)]
     ports: PortArgs,
 }
@@ -33,6 +42,8 @@ struct Choice<'a> {
     client: Client,
     set: Set,
     node: NodeName,
+    /// The other replicas that may run.
+    others: Vec<NodeName>,
 }
 
 #[derive(serde::Serialize)]
@@ -64,8 +75,9 @@ impl WinnerArgs {
         let (name, node) = (&choice.set.name, &choice.node);
         let group = choice.set.group(&choice.client).await?;
         let before = choice.check_reachable(&group).await?.data;
-        let what =
-            format!("stop all writes to `{name}`, and replace its data by a backup on {node}");
+        let what = format!(
+            "park the other instances of `{name}`, and replace all its data by a backup on {node}"
+        );
         if !choice.begin(&what).await? {
             return context.say(&format!("would {what}"));
         }
@@ -73,7 +85,7 @@ impl WinnerArgs {
             "the other instances are parked. Stop the Redis of {node}, put the backup in place of its files, and start it. \
              With `appendonly yes`, Redis loads only its append-only directory"
         ));
-        choice.await_new_copy(before).await?;
+        choice.await_backup(before).await?;
         choice.finish().await
     }
 }
@@ -83,9 +95,19 @@ impl<'a> Choice<'a> {
         let (set, client) = (Set::new(&args.chosen.set.set)?, context.client()?);
         let node = set.node(&args.chosen.node)?;
         check_not_paused(&set, &client).await?;
-        if (set.replicas(&client).await?.iter()).all(|(other, _)| *other != node) {
-            let message = format!("`{}` has no replica on `{node}`", set.name);
-            return Err(Failure::new(Code::NotFound, message).into());
+        let replicas = set.replicas(&client).await?.into_iter();
+        let mut others = Vec::from_iter(replicas.map(|(node, _)| node));
+        let stopped = args.stopped.iter().map(|name| set.node(name));
+        for named in [Ok(node.clone())].into_iter().chain(stopped) {
+            let named = named?;
+            let Some(at) = others.iter().position(|other| *other == named) else {
+                let message = format!(
+                    "`{}` has no replica on `{named}`, or it is named twice",
+                    set.name
+                );
+                return Err(Failure::new(Code::NotFound, message).into());
+            };
+            others.remove(at);
         }
         Ok(Self {
             args,
@@ -93,6 +115,7 @@ impl<'a> Choice<'a> {
             client,
             set,
             node,
+            others,
         })
     }
 
@@ -136,8 +159,35 @@ impl<'a> Choice<'a> {
         Ok(())
     }
 
+    /// The other replicas whose agents have not confirmed that they are parked.
+    async fn unparked(&self) -> anyhow::Result<Vec<&NodeName>> {
+        let agents = self.set.agents(&self.client).await?;
+        let parked = NodeHealth::Failing(Status::STANDS_ASIDE.into());
+        let is_parked = |node: &NodeName| {
+            (agents.iter()).any(|it| it.view.node == *node && it.is_present && it.health == parked)
+        };
+        Ok(self.others.iter().filter(|node| !is_parked(node)).collect())
+    }
+
+    /// Refuses to begin while an instance cannot be parked: it may be a primary without its agent.
+    async fn check_others(&self) -> anyhow::Result<()> {
+        let contenders = self.set.group(&self.client).await?.contenders;
+        let mut silent = self.unparked().await?;
+        silent.retain(|node| contenders.iter().all(|it| it.node != **node));
+        if silent.is_empty() {
+            return Ok(());
+        }
+        let silent = output::join(silent, ",");
+        let message = format!("no agent can park the Redis of {silent}, which may take writes");
+        let hint = format!(
+            "nothing was changed; start that Redis and its agent, or make sure that it is stopped and give `--stopped {silent}`"
+        );
+        Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
+    }
+
     /// Takes the other instances out. Returns false for a dry run.
     async fn begin(&self, what: &str) -> anyhow::Result<bool> {
+        self.check_others().await?;
         let careful = self.args.chosen.set.careful;
         if careful.dry_run {
             return Ok(false);
@@ -148,21 +198,33 @@ impl<'a> Choice<'a> {
         .await?;
         let label = (WINNER_LABEL, Some(self.node.as_str()));
         self.set.set_labels(&self.client, &[label]).await?;
-        let other = async |group: GroupDetail| {
-            let other = group.contenders.iter().find(|it| it.node != self.node);
-            Ok(other.map(|it| format!("{} still takes part; see its agent's log", it.node)))
+        let unparked = async |_| {
+            let first = self.unparked().await?.into_iter().next();
+            Ok(first.map(|node| format!("{node} is not parked; see its agent's log")))
         };
-        self.wait(self.context.timeout(), other).await?;
+        let limit = self.context.timeout().max(PARK_TIMEOUT_MIN);
+        self.wait(limit, unparked).await?;
         Ok(true)
     }
 
-    async fn await_new_copy(&self, before: Option<DataId>) -> anyhow::Result<()> {
-        let old_copy = async |group: GroupDetail| {
-            let status = self.status(&group).await;
-            let is_new = status.is_ok_and(|status| status.role.is_some() && status.data != before);
-            Ok((!is_new).then(|| format!("{} has not restarted from other files", self.node)))
+    async fn await_backup(&self, before: Option<DataId>) -> anyhow::Result<()> {
+        let noted = Cell::new(before);
+        let no_backup = async |group: GroupDetail| {
+            let status = self.status(&group).await.ok();
+            if let Some(new) = status.filter(|it| it.position.is_some() && it.data != before) {
+                if new.position > Some(DataPosition::default()) {
+                    return Ok(None);
+                }
+                if noted.replace(new.data) != new.data {
+                    output::note(format!(
+                        "{} has restarted empty, so it has not found the backup; stop it, and try again",
+                        self.node
+                    ));
+                }
+            }
+            Ok(Some(format!("{} has not loaded a backup", self.node)))
         };
-        self.wait(RESTART_TIMEOUT, old_copy).await
+        self.wait(RESTART_TIMEOUT, no_backup).await
     }
 
     /// Accepts the loss, if the chosen node is the survivor.
