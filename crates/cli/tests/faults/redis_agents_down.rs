@@ -1,5 +1,7 @@
 //! A primary outlasts the agents for as long as its replicas acknowledge its stream.
 
+use std::time::Duration;
+
 use rustix::process::Signal;
 
 use crate::support::eventually;
@@ -58,7 +60,12 @@ fn primary_without_its_agent_is_named_and_is_replaced_only_when_it_fails() {
 
 #[test]
 fn agents_that_stop_together_or_one_by_one_leave_a_primary() {
-    for (order, awaits_each) in [([0, 1, 2], false), ([0, 1, 2], true), ([2, 0, 1], true)] {
+    // Without a gap, each agent has ended before the next is stopped. The short ones meet a handover.
+    let together = [0, 40, 100].map(|gap_ms| ([0, 1, 2], Some(gap_ms)));
+    for (order, gap_ms) in together
+        .into_iter()
+        .chain([([0, 1, 2], None), ([2, 0, 1], None)])
+    {
         if !has_redis() {
             return;
         }
@@ -67,8 +74,9 @@ fn agents_that_stop_together_or_one_by_one_leave_a_primary() {
         let mut agents = order.map(|n| set.nodes[n].agent.take().unwrap());
         for agent in &mut agents {
             agent.signal(Signal::TERM);
-            if awaits_each {
-                agent.wait();
+            match gap_ms {
+                Some(gap_ms) => std::thread::sleep(Duration::from_millis(gap_ms)),
+                None => _ = agent.wait(),
             }
         }
         for agent in &mut agents {

@@ -47,7 +47,11 @@ impl Manager {
     /// learn of a handover from the former primary.
     fn is_awaited(&self, now: Time, since: Time) -> bool {
         let Some((leader, serving)) = self.leader(now) else {
-            return self.stored.is_managed && self.primary_by_links(now).is_none();
+            // An agent that answers, but no longer serves, is about to park its primary.
+            let goes_on = self.primary_by_links(now).is_some_and(|(address, _)| {
+                (self.peers.fresh(now)).all(|peer| peer.address.as_ref() != Some(&address))
+            });
+            return self.stored.is_managed && !goes_on;
         };
         let Some(seen) = self.database.current(now) else {
             return false;
