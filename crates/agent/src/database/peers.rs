@@ -1,6 +1,7 @@
 //! Asks other agents for their status, on their Sentinel ports.
 
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_client::{GroupName, NodeName, Time, boot_time};
@@ -9,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use crate::log::log;
-use crate::resp::{Connection, Login, text_of};
+use crate::resp::{Connection, Login, split_address, text_of};
 
 /// Connects to the port at a URL that an agent has published.
 ///
@@ -52,6 +53,15 @@ pub(super) struct Peer {
 /// The latest question, and a count of those with `has_news`, so that skipping one loses no news.
 pub(super) type Asked = (Question, u64);
 
+/// A host's name may resolve to loopback on that host, as on Debian. A primary lists its Redis under
+/// the address that the name has elsewhere, which is the `dialled` one of its agent's `url`.
+fn link_name_at(dialled: IpAddr, url: &str, peer: &Status) -> Option<String> {
+    let (ip, port) = peer.link_name.as_ref()?.rsplit_once(':')?;
+    let (host, _) = split_address(url.split_once("://")?.1)?;
+    let is_same_host = split_address(peer.address.as_ref()?)?.0 == host;
+    (is_same_host && ip.parse::<IpAddr>().ok()?.is_loopback()).then(|| format!("{dialled}:{port}"))
+}
+
 impl Peer {
     async fn ask_once(
         &self,
@@ -63,10 +73,12 @@ impl Peer {
             None => open_port(&self.url, &self.login).await?,
         };
         let asked_at = boot_time();
-        let status = ask(&mut connection, &self.set, question).await?;
+        let mut status = ask(&mut connection, &self.set, question).await?;
         if status.node != self.node {
             return Err(io::Error::other(format!("{} answers there", status.node)));
         }
+        let name = (connection.dialled).and_then(|ip| link_name_at(ip, &self.url, &status));
+        status.link_name = name.or(status.link_name);
         *kept = Some(connection);
         Ok((asked_at, status))
     }

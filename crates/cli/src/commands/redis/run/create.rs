@@ -41,7 +41,7 @@ async fn create_if_missing(context: &Context, name: &str, path: &Path) -> anyhow
         Ok(_) => return Ok(()),
         Err(error) if error.api_kind() == Some(ApiErrorKind::UnknownGroup) => {}
         Err(_) => bail!(
-            "waiting for the other hosts; each of {} needs `quorate redis run` with the same file, and the ports {} and {} open",
+            "waiting for the other hosts; each of {} needs `quorate redis run` with a copy of one file (`BadSignature` means that `init` has made several), and the ports {} and {} open",
             file.hosts.join(", "),
             file.client_port,
             file.peer_port
