@@ -177,6 +177,9 @@ pub struct Observation {
     pub link: LinkState,
     /// Its release, the most significant number first. An older one may be unable to copy a newer.
     pub version: Vec<u32>,
+    /// The offset of the last marker in its append-only file, if that is of the log's history. The
+    /// stream may be further by commands that no file gets.
+    pub marked: Option<u64>,
     /// Whether it would restart from a file.
     pub has_files: bool,
     /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.

@@ -343,6 +343,7 @@ mod tests {
             has_fence: true,
             link: crate::LinkState::default(),
             version: Vec::new(),
+            marked: None,
             has_files: true,
             refusal: None,
             is_tail_saved: false,

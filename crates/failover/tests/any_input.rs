@@ -155,6 +155,7 @@ impl World {
                 extended_until: self.rng.bool().then(|| self.now + TTL / self.rng.u32(1..4)),
             },
             version: vec![7 + u32::from(self.rarely())],
+            marked: None,
             has_files: self.rng.bool(),
             refusal: self.rarely().then(|| "why".into()),
             is_tail_saved: self.rng.bool(),

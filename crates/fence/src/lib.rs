@@ -5,7 +5,7 @@
 //! `QUORATE.FENCE NANOSECONDS [LEASE_NS NEEDED NAME...]` sets the deadline on this server's
 //! `CLOCK_BOOTTIME`, and the links that may extend it. It returns that clock's reading. A negative
 //! argument only reads. The server starts parked, as a replica of nobody. `INFO quorate` has the
-//! last position in the append-only file that it loaded, and how far links extend the deadline.
+//! append-only file's last position, at its load and since, and how far links extend the deadline.
 
 mod api;
 mod links;
@@ -142,6 +142,7 @@ extern "C" fn on_info(context: Opaque, _: c_int) {
             c"loaded",
             MARKERS.try_lock().ok().and_then(|it| it.loaded()),
         ),
+        (c"marked", MARKERS.try_lock().ok().and_then(|it| it.last())),
         (c"linked_until", CString::new(until.to_string()).ok()),
     ];
     // SAFETY: this is the hook's argument.

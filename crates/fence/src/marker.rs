@@ -104,6 +104,11 @@ impl Markers {
         CString::new(self.last.as_ref().filter(|_| self.is_loaded)?.text()).ok()
     }
 
+    /// The last marker, for `INFO`. None is added while writes are paused, as during a shutdown.
+    pub(crate) fn last(&self) -> Option<CString> {
+        CString::new(self.last.as_ref()?.text()).ok()
+    }
+
     pub(crate) fn on_flush(&mut self) {
         self.is_loaded = false;
     }

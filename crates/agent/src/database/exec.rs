@@ -179,6 +179,7 @@ impl Exec {
             has_fence: self.config.fence.is_some(),
             link: quorate_failover::LinkState::default(),
             version: Vec::new(),
+            marked: None,
             has_files: true,
             refusal: None,
             is_tail_saved: false,

@@ -280,6 +280,7 @@ impl Server {
             has_fence: self.clocks.is_some(),
             link,
             version: self.version.clone(),
+            marked: info.marked(),
             has_files: info.has_files(self.setting("save").is_some()),
             refusal: (self.refusal.take()).map(|error| format!("Redis at {address}: {error}")),
             is_tail_saved: false,

@@ -250,3 +250,20 @@ fn synced_file_that_has_lost_its_end_does_not_win() {
     start_all(&mut set);
     assert_eq!(set.redis(set.wait_well(), &["get", "cut-off"]), "1");
 }
+
+#[test]
+fn primary_with_synced_files_leads_again_after_a_shutdown_while_a_host_is_off() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(&format!("{SYNCED}shutdown-timeout 1\n"), "");
+    (set.nodes[2].agent, set.nodes[2].redis) = (None, None);
+    // The shutdown then waits for this replica, and the stream gets requests that no file has.
+    set.redis(1, &["client", "pause", "1500", "write"]);
+    assert_eq!(set.redis(0, &["set", "last", "1"]), "OK");
+    set.redis(0, &["shutdown"]);
+    set.start_redis(0);
+    eventually("writes are back", || {
+        (set.redis(0, &["incr", "last"]) == "2").then_some(())
+    });
+}

@@ -24,7 +24,7 @@ pub(super) struct Database {
     checked_at: Time,
     /// When its process was last seen to use a processor.
     worked_at: Option<Time>,
-    /// The last position that this process has seen it at.
+    /// The last position that this process has seen its file at, or else its data.
     reached: Option<DataPosition>,
     /// When it was last told to lead.
     opened_at: Time,
@@ -148,7 +148,10 @@ impl Database {
             stored.keep_vote(observation, reached);
         }
         stored.observe(observation, || new_id);
-        self.reached = stored.exact_position(&observation.log);
+        self.reached = (stored.exact_position(&observation.log)).map(|at| DataPosition {
+            offset: observation.marked.unwrap_or(at.offset).min(at.offset),
+            ..at
+        });
         has_restarted
     }
 

@@ -301,6 +301,7 @@ impl World {
             priority: 0,
             is_hidden: false,
             has_fence: true,
+            marked: None,
             has_files: false,
             refusal: None,
         }

@@ -84,6 +84,12 @@ impl Info {
         })
     }
 
+    /// The offset of the fence's last marker, if that is of the current history.
+    pub(super) fn marked(&self) -> Option<u64> {
+        let mut words = self.text("quorate_marked").split(' ');
+        (words.next()? == self.text("master_replid")).then(|| words.next()?.parse().ok())?
+    }
+
     /// Whether it has an append-only file, or saves snapshots and has one.
     pub(super) fn has_files(&self, saves: bool) -> bool {
         let counts = ["rdb_saves", "rdb_last_load_keys_loaded"];
