@@ -221,7 +221,11 @@ impl Lab {
             return Ok(());
         }
         let (home, mut command) = (self.home(at), process::dying_with_us());
-        let redis = self.redis.canonicalize().unwrap_or(self.redis.clone());
+        // Links stay as they are: Debian's server is one, to a program that goes by its name.
+        let redis = match self.redis.exists() {
+            true => std::path::absolute(&self.redis)?,
+            false => self.redis.clone(),
+        };
         match (part, &self.backbone) {
             (Part::Redis, _) => {
                 // A full sync leaves this file.
