@@ -510,6 +510,10 @@ fn fence_lets_a_transaction_end_whole() {
         format!("MULTI\r\nSET a 1\r\nEVAL \"{script}\" 0\r\nEXEC\r\nSET c 1\r\nQUIT\r\n");
     client.write_all(requests.as_bytes()).unwrap();
     drop(std::io::read_to_string(client));
+    // Parking closes all clients.
+    eventually("it is parked", || {
+        set.redis(0, &["role"]).starts_with("slave").then_some(())
+    });
     let found = ["a", "b", "c"].map(|it| set.redis(0, &["exists", it]));
     assert_eq!(found, ["1", "1", "0"]);
 }
