@@ -1,0 +1,102 @@
+//! Whether this copy stands for election, and with which priority.
+
+use quorate_types::{ContenderSpec, ReplicaReport, ReplicaRole, Time};
+
+use super::{Manager, Output};
+use crate::driver::{Log, Observation, Role};
+use crate::status::Status;
+
+/// More than any difference of priorities in use.
+const NEWER_PENALTY: i32 = 1 << 30;
+
+impl Manager {
+    /// Whether an operator has chosen another node's data.
+    pub(super) fn is_passed_over(&self) -> bool {
+        let winner = self.options.winner.as_ref();
+        winner.is_some_and(|node| *node != self.settings.node)
+    }
+
+    /// Whether it is passed over, and keeps no primary writable any more.
+    pub(super) fn stands_aside(&self, now: Time) -> bool {
+        let seen = self.database.current(now);
+        self.is_passed_over()
+            && seen.is_some_and(|seen| seen.role == Role::Parked || !self.stored.is_managed)
+            && !self.is_promised(now)
+    }
+
+    /// A database that is newer than another ranks below all that are not, since the other may be
+    /// unable to copy it.
+    pub(super) fn priority(&self, seen: &Observation) -> i32 {
+        let is_older = |peer: &Status| !peer.version.is_empty() && peer.version < seen.version;
+        match self.peers.all().any(is_older) {
+            true if seen.priority > i32::MIN => seen
+                .priority
+                .saturating_sub(NEWER_PENALTY)
+                .max(i32::MIN + 1),
+            _ => seen.priority,
+        }
+    }
+
+    /// Why the agent leaves a database alone that it has never managed.
+    pub(super) fn reason_to_abstain(&self, seen: &Observation) -> Option<&'static str> {
+        let Some(set) = self.session.set() else {
+            return Some("the servers have given it no replica");
+        };
+        let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
+        // An agent that has lost its file learns from its peers that the data is the set's.
+        let is_ours = matches!(seen.log, Log::History { .. })
+            && self.stored.exact_position(&seen.log).is_some();
+        let is_first = set.members.is_empty();
+        if is_first && self.options.first_primary.as_ref() != Some(&self.settings.node) {
+            // Whoever stands first is elected, and the others copy its data.
+            Some("it waits for the first primary")
+        } else if is_first && seen.role.is_linked() {
+            Some("it is to be the first primary, but replicates from another")
+        } else if !is_first && seen.role == Role::Primary && has_data && !is_ours {
+            Some(
+                "it is a primary with data of its own; \
+                 to have that replaced, run `REPLICAOF 127.0.0.1 0` there",
+            )
+        } else {
+            None
+        }
+    }
+
+    /// Stands with this copy, and asks for it to become a member.
+    pub(super) fn report_copy(&mut self, now: Time) {
+        let (Some(seen), Some(assignment)) =
+            (self.database.current(now), self.session.assignment())
+        else {
+            return;
+        };
+        let abstains = !self.stored.is_managed && self.reason_to_abstain(seen).is_some();
+        if abstains || !self.session.is_report_due(now) || self.leaving_since.is_some() {
+            return;
+        }
+        let shard = assignment.shard.clone();
+        let data = self.stored.data().expect("the database was observed");
+        let report = if assignment.standing != Some(data) {
+            let mut spec = ContenderSpec {
+                priority: self.priority(seen),
+                ..ContenderSpec::default()
+            };
+            spec.configuration.endpoints = vec![seen.address.clone(), self.settings.port.clone()];
+            // The first primary goes on serving until it is polled.
+            self.stored.is_managed |= !assignment.set.members.is_empty();
+            self.session.note_report(now, Some(spec.priority));
+            ReplicaReport::Stand { shard, data, spec }
+        } else if assignment.role == ReplicaRole::Loading && self.leader(now).is_some() {
+            self.session.note_report(now, None);
+            // It has to be a member before it may replicate, since `WAIT` counts every replica.
+            // The leader confirms that only when other members have the earlier writes.
+            ReplicaReport::Progress {
+                shard,
+                data,
+                is_loaded: true,
+            }
+        } else {
+            return;
+        };
+        self.outputs.push(Output::Report(report));
+    }
+}
