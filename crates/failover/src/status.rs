@@ -84,7 +84,7 @@ pub struct Status {
     pub serving: Option<Serving>,
     /// The last tenure whose deadline it has let pass. Only links can have extended that.
     pub stopped: FencingToken,
-    /// Whether its database is known to be dead or a replica, since the last order to lead.
+    /// Whether the agent has seen its database dead or read-only after it last told it to lead.
     #[serde(default)]
     pub is_demoted: bool,
     /// The token of the poll that it could answer. Zero while it lags, or does not reach the

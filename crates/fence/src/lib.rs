@@ -28,7 +28,8 @@ static SERVER: OnceLock<Server> = OnceLock::new();
 /// Always taken by `try_lock`, since a call under it may enter another hook.
 static MARKERS: Mutex<Markers> = Mutex::new(Markers::new());
 static LINKS: Mutex<Option<Links>> = Mutex::new(None);
-/// An acknowledgement does not cover its own request, so each request is followed by a second one.
+/// A replica's reply to `GETACK` has the offset before that command. So a second one is sent, whose
+/// reply shows that the first has arrived.
 static REPEATS_REQUEST: AtomicBool = AtomicBool::new(false);
 /// Whether a command has run since the last marker.
 static HAS_COMMANDS: AtomicBool = AtomicBool::new(false);

@@ -132,7 +132,7 @@ impl<'a> ShardReader<'a> {
             .or_else(|| self.with_all_loaded(id))
     }
 
-    /// Whether the pending change adds newcomers, and would add more if it began again.
+    /// Whether the pending change of a too small set lacks a copy that has loaded since it began.
     pub(super) fn omits_newcomers(&self, id: GroupId) -> bool {
         let (Some(membership), Some(SetChange::Members(all))) =
             (self.shards.membership_of(id), self.founding_change(id))

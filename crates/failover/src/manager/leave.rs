@@ -11,7 +11,7 @@ use super::{Manager, Output};
 use crate::driver::Role;
 use crate::status::Status;
 
-/// How long a primary waits to hear that successors stay.
+/// How long a stopping primary's agent waits to learn whether other agents keep running.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Manager {

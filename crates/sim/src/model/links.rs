@@ -39,7 +39,7 @@ pub struct Links {
     pub flaw: Option<Flaw>,
 }
 
-/// How far data from after the sample has got.
+/// Whether a replica has received, and acknowledged, data sent after the fence's last sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum News {
     #[default]
