@@ -5,6 +5,7 @@ pub(crate) mod config;
 mod divergence;
 mod driver;
 mod exec;
+mod host;
 mod hosting;
 mod lag;
 mod peers;

@@ -154,6 +154,28 @@ pub struct Loaded {
     pub before: Option<(String, u64)>,
 }
 
+/// What an earlier process of a database recorded when it stopped in order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shutdown {
+    /// That process.
+    pub run: String,
+    /// The history of its data.
+    pub history: String,
+    /// How far its files had got.
+    pub filed: u64,
+    /// Its offset in the stream, which also has commands that no file gets.
+    pub offset: u64,
+}
+
+/// A full sync that has dropped a database's data, and has not replaced it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Resync {
+    /// The offset that the dropped data had in the log's history.
+    pub dropped: u64,
+    /// Otherwise the sync has failed. A database that loads takes only the order to park.
+    pub is_loading: bool,
+}
+
 /// A database after an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observation {
@@ -180,12 +202,24 @@ pub struct Observation {
     /// The offset of the last marker in its append-only file, if that is of the log's history. The
     /// stream may be further by commands that no file gets.
     pub marked: Option<u64>,
+    /// The last orderly shutdown before this process started.
+    pub shutdown: Option<Shutdown>,
+    /// Set only while the log has no offset.
+    pub resync: Option<Resync>,
     /// Whether it would restart from a file.
     pub has_files: bool,
     /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.
     pub refusal: Option<String>,
     /// After [`Order::Save`]: whether the tail is on disk, or was given up.
     pub is_tail_saved: bool,
+}
+
+impl Observation {
+    /// Whether it loads a full sync.
+    #[must_use]
+    pub fn is_loading(&self) -> bool {
+        self.resync.is_some_and(|resync| resync.is_loading)
+    }
 }
 
 /// Why an order brought no observation, in words for people.

@@ -8,7 +8,9 @@ mod manager;
 mod status;
 mod stored;
 
-pub use driver::{LinkState, Links, Loaded, Log, Observation, Order, Outage, Role, Tail};
-pub use manager::{Manager, Output, SetOptions, Settings};
+pub use driver::{
+    LinkState, Links, Loaded, Log, Observation, Order, Outage, Resync, Role, Shutdown, Tail,
+};
+pub use manager::{Host, Manager, Output, SetOptions, Settings};
 pub use status::{Promise, Question, Serving, Status, View};
-pub use stored::{Lineage, Stored};
+pub use stored::{Lineage, Restart, Stored};

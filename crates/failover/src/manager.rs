@@ -33,6 +33,7 @@ use crate::stored::{LastSession, Stored};
 use database::Database;
 use follow::REJOIN_TIMEOUT;
 use peers::{Answer, News, Peers};
+pub use predecessor::Host;
 use session::Session;
 use sync::SyncState;
 use tenure::{Lead, Tenure};
@@ -53,8 +54,8 @@ pub struct Settings {
     pub ttl: Duration,
     /// How much longer a primary may be silent while its process works.
     pub busy_timeout: Duration,
-    /// Changes when the host restarts. `None` if that is not known.
-    pub boot_id: Option<String>,
+    /// Where this agent runs.
+    pub host: Host,
     /// The pause between two orders to the driver.
     pub interval: Duration,
     /// A random number, for the ids of copies.
@@ -161,8 +162,7 @@ impl Manager {
             leader_seen: FencingToken::ZERO,
             promised_until: promised.map_or(Time::ZERO, |duration| now + duration),
             rejoins_until: Time::ZERO,
-            predecessor: (stored.session.clone())
-                .filter(|last| Some(&last.boot_id) == settings.boot_id.as_ref()),
+            predecessor: stored.last_session.clone(),
             answers_needed: None,
             leaving_since: None,
             outputs: Vec::new(),
@@ -241,6 +241,7 @@ impl Manager {
         if is_gone {
             self.peers.remove(node);
             self.stored.ports.remove(node);
+            self.stored.witnessed.remove(node);
         }
         is_gone
     }
@@ -261,6 +262,7 @@ impl Manager {
     /// Decides what to do.
     pub fn step(&mut self, now: Time) -> Vec<Output> {
         self.note_observation(now);
+        self.check_rollback(now);
         if let Some((_, serving)) = self.leader(now) {
             self.leader_seen = serving.token;
         }

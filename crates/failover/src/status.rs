@@ -10,7 +10,7 @@ use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ReplicaSet, Sh
 use serde::{Deserialize, Serialize};
 
 use crate::driver::Role;
-use crate::stored::Lineage;
+use crate::stored::{Lineage, Restart};
 
 /// Asks a peer for its [`Status`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -105,8 +105,17 @@ pub struct Status {
     /// Whether its database is silent, but not known to be dead.
     #[serde(default)]
     pub is_hung: bool,
+    /// Whether its database loads a full sync. It then answers a poll that another copy can win.
+    #[serde(default)]
+    pub is_loading: bool,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
+    /// The last restart through which its copy has kept its id.
+    #[serde(default)]
+    pub restart: Option<Restart>,
+    /// The same for its peers, as far as it has seen.
+    #[serde(default)]
+    pub witnessed: BTreeMap<NodeName, Restart>,
     /// The promise that the question asked for, if it is given.
     pub promise: Option<Promise>,
     /// Its stored link promise.
@@ -170,6 +179,7 @@ impl Status {
     pub fn role_name(&self) -> &'static str {
         match &self.role {
             _ if self.serving.is_some() => "primary",
+            Some(_) if self.is_loading => "syncing",
             Some(role) if role.is_linked() => "replica",
             Some(Role::Following { .. }) => "syncing",
             Some(Role::Parked) => "parked",
@@ -190,10 +200,11 @@ impl Status {
         self.role.as_ref().is_some_and(Role::is_linked)
     }
 
-    /// Whether its copy is a member, and knows its position.
+    /// Whether its copy is a member, and has a position to answer with.
     pub(crate) fn has_vote(&self, set: &ReplicaSet) -> bool {
         let member = set.member_on(&self.node);
-        self.position.is_some() && member.is_some_and(|it| Some(it.data) == self.data)
+        (self.position.is_some() || self.is_loading)
+            && member.is_some_and(|it| Some(it.data) == self.data)
     }
 
     /// Whether it is a member that does not keep up with a primary.

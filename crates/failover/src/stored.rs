@@ -1,9 +1,11 @@
 //! What an agent keeps on disk, and how it turns a database's history into a position.
 
 mod restart;
+mod rollback;
 mod tail;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_types::{
     DataId, DataPosition, FencingToken, NodeName, Revision, SessionKey, ShardId, TailRange,
@@ -11,7 +13,9 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::driver::{Log, Observation, Role};
+use crate::manager::Host;
 use crate::status::Promise;
+pub use rollback::Restart;
 
 /// A copy that is more promotions behind counts as lost.
 const LINEAGES_MAX: usize = 16;
@@ -60,21 +64,43 @@ struct Identity {
     /// The last tail that was saved.
     #[serde(default)]
     saved: Option<TailRange>,
-    /// Whether it has restarted, and has provably lost nothing.
+    /// The position at which it has restarted, if it has provably lost nothing.
     #[serde(default)]
-    is_complete: bool,
+    complete_at: Option<DataPosition>,
+    /// How many restarts its id has survived.
+    #[serde(default)]
+    restarts: u32,
+    /// Set after one that no agent has watched, until enough peers have seen it.
+    #[serde(default)]
+    awaits_witnesses: bool,
     /// Whether it has restarted empty although it had files, as on a volume that is not mounted.
     #[serde(default)]
     lacks_files: bool,
+}
+
+impl Identity {
+    fn of(seen: &Observation, data: DataId) -> Self {
+        let origin = match &seen.log {
+            Log::History { id, .. } => Some(id.clone()),
+            Log::Position(_) => None,
+        };
+        Self {
+            data,
+            run: seen.run.clone(),
+            origin,
+            ..Self::default()
+        }
+    }
 }
 
 /// An agent's session, and where that ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastSession {
     pub(crate) key: SessionKey,
-    pub(crate) boot_id: String,
-    /// The database's process.
-    pub(crate) run: String,
+    pub(crate) ttl: Duration,
+    pub(crate) host: Host,
+    /// The database's address.
+    pub(crate) database: String,
 }
 
 /// An agent's memory of one database. Losing it costs the copy's vote, but no safety.
@@ -106,7 +132,10 @@ pub struct Stored {
     #[serde(default)]
     had_files: bool,
     #[serde(default)]
-    pub(crate) session: Option<LastSession>,
+    pub(crate) last_session: Option<LastSession>,
+    /// The last restart of each peer's copy.
+    #[serde(default)]
+    pub(crate) witnessed: BTreeMap<NodeName, Restart>,
     /// The URLs of the peers' ports, for a start without the servers.
     #[serde(default)]
     pub ports: BTreeMap<NodeName, String>,
@@ -123,7 +152,7 @@ impl Stored {
             shard: Some(shard),
             promise: self.promise,
             link_promise: self.link_promise,
-            session: self.session.take(),
+            last_session: self.last_session.take(),
             ..Self::default()
         };
     }
@@ -187,19 +216,10 @@ impl Stored {
 
     /// Gives up the copy's vote: nobody can say what its data is.
     pub(crate) fn replace_copy(&mut self, seen: &Observation, data: DataId) {
-        let origin = match &seen.log {
-            Log::History { id, .. } => Some(id.clone()),
-            Log::Position(_) => None,
-        };
         if matches!(seen.log, Log::History { is_empty: true, .. }) {
             self.joined = FencingToken::ZERO;
         }
-        self.copy = Some(Identity {
-            data,
-            run: seen.run.clone(),
-            origin,
-            ..Identity::default()
-        });
+        self.copy = Some(Identity::of(seen, data));
     }
 
     /// Call it before the database is promoted, with its parked log.
@@ -294,7 +314,26 @@ impl Stored {
             };
             // One that has kept its vote did so by its file, which a failed sync has since voided.
             let copy = self.copy.as_ref()?;
-            (copy.origin.as_ref() == Some(id) && !copy.is_complete).then_some(rank)
+            (copy.origin.as_ref() == Some(id) && copy.complete_at.is_none()).then_some(rank)
+        })
+    }
+
+    /// The position of data that could be promoted as it is.
+    pub(crate) fn position_to_lead(&self, seen: &Observation) -> Option<DataPosition> {
+        self.position(&seen.log).filter(|_| !seen.is_loading())
+    }
+
+    /// The most that a copy can have confirmed before a full sync dropped its data.
+    pub(crate) fn dropped_position(&self, seen: &Observation) -> Option<DataPosition> {
+        let (copy, Log::History { id, .. }) = (self.copy.as_ref()?, &seen.log) else {
+            return None;
+        };
+        let known = self.position_in(id, seen.resync?.dropped);
+        known.or_else(|| match copy.pin.as_ref().and_then(|pin| pin.log_of(id)) {
+            Some(log) => self.position(log),
+            None => {
+                (copy.origin.as_ref() == Some(id)).then(|| copy.complete_at.unwrap_or_default())
+            }
         })
     }
 
@@ -344,6 +383,8 @@ mod tests {
             link: crate::LinkState::default(),
             version: Vec::new(),
             marked: None,
+            shutdown: None,
+            resync: None,
             has_files: true,
             refusal: None,
             is_tail_saved: false,

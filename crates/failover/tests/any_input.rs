@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_failover::{
-    LinkState, Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question, Role,
-    Serving, SetOptions, Settings, Status, Stored,
+    Host, LinkState, Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question,
+    Resync, Role, Serving, SetOptions, Settings, Shutdown, Status, Stored,
 };
 use quorate_types::{
     Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaReport,
@@ -156,6 +156,16 @@ impl World {
             },
             version: vec![7 + u32::from(self.rarely())],
             marked: None,
+            shutdown: self.rng.bool().then(|| Shutdown {
+                run: self.run.saturating_sub(1).to_string(),
+                history: self.token().to_string(),
+                filed: self.rng.u64(..4),
+                offset: self.rng.u64(..4),
+            }),
+            resync: self.rarely().then(|| Resync {
+                dropped: self.rng.u64(..4),
+                is_loading: self.rng.bool(),
+            }),
             has_files: self.rng.bool(),
             refusal: self.rarely().then(|| "why".into()),
             is_tail_saved: self.rng.bool(),
@@ -212,7 +222,10 @@ impl World {
             port: "0".into(),
             ttl: TTL,
             busy_timeout: 3 * TTL,
-            boot_id: Some(self.rarely().to_string()),
+            host: Host {
+                lock_id: Some(self.rarely().to_string()),
+                ..Host::default()
+            },
             interval: TTL / 20,
             seed: self.rng.u64(..),
         };

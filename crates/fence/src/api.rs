@@ -40,6 +40,8 @@ pub(crate) const LOADING_APPEND_ONLY: u64 = 1;
 pub(crate) const LOADING_ENDED: u64 = 3;
 /// When keys are flushed, also for a full sync whose load then fails to begin.
 pub(crate) const FLUSH: Event = Event { id: 2, version: 1 };
+/// When the server has written its files for the last time.
+pub(crate) const SHUTDOWN: Event = Event { id: 5, version: 1 };
 /// When a child process starts or ends.
 pub(crate) const CHILD: Event = Event { id: 13, version: 1 };
 
@@ -125,7 +127,7 @@ pub(crate) struct Hooks {
     pub(crate) command: (&'static CStr, OnCommand),
     pub(crate) filter: OnFilter,
     pub(crate) info: OnInfo,
-    pub(crate) events: [(Event, OnEvent); 5],
+    pub(crate) events: [(Event, OnEvent); 6],
 }
 
 impl Server {
@@ -154,7 +156,7 @@ impl Server {
     /// `context` is the argument of `RedisModule_OnLoad`.
     pub(crate) unsafe fn register(&self, context: Opaque, hooks: &Hooks) -> bool {
         let (api, (name, on_command)) = (&self.functions, hooks.command);
-        let flags = c"admin fast allow-stale deny-script".as_ptr();
+        let flags = c"admin fast allow-stale allow-loading deny-script".as_ptr();
         // SAFETY: the caller vouches for the context, and the server copies the strings.
         unsafe {
             if (api.create_command)(context, name.as_ptr(), on_command, flags, 0, 0, 0) != OK {
@@ -176,6 +178,10 @@ impl Server {
 
     pub(crate) fn is_primary(&self) -> bool {
         self.flags() & (FLAG_PRIMARY | FLAG_LOADING) == FLAG_PRIMARY
+    }
+
+    pub(crate) fn is_loading(&self) -> bool {
+        self.flags() & FLAG_LOADING != 0
     }
 
     /// Whether an `EXEC` is running.
@@ -212,15 +218,29 @@ impl Server {
         String::from_utf8(self.call(&[c"CONFIG", c"GET", name])?).ok()
     }
 
-    /// Reads `INFO replication`. `read` gets a function that looks up a field.
-    pub(crate) fn replication<T>(
+    /// One field of a section of `INFO`.
+    pub(crate) fn field(&self, section: &CStr, name: &CStr) -> Option<String> {
+        self.info(section, |field| field(name))
+    }
+
+    /// The replication id and offset.
+    pub(crate) fn position(&self) -> Option<(String, u64)> {
+        self.info(c"replication", |field| {
+            let offset = field(c"master_repl_offset")?.parse().ok()?;
+            Some((field(c"master_replid")?, offset))
+        })
+    }
+
+    /// Reads a section of `INFO`. `read` gets a function that looks up a field.
+    pub(crate) fn info<T>(
         &self,
+        section: &CStr,
         read: impl FnOnce(&dyn Fn(&CStr) -> Option<String>) -> T,
     ) -> T {
         let api = &self.functions;
         // SAFETY: both take a null context. The fields are copied before their data is freed.
         unsafe {
-            let info = (api.info)(null_mut(), c"replication".as_ptr());
+            let info = (api.info)(null_mut(), section.as_ptr());
             let result = read(&|name| {
                 let text = (api.info_field)(info, name.as_ptr());
                 (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy().into_owned())

@@ -4,13 +4,17 @@
 //!
 //! `QUORATE.FENCE NANOSECONDS [LEASE_NS NEEDED NAME...]` sets the deadline on this server's
 //! `CLOCK_BOOTTIME`, and the links that may extend it. It returns that clock's reading. A negative
-//! argument only reads. The server starts parked, as a replica of nobody. `INFO quorate` has the
-//! append-only file's last position, at its load and since, and how far links extend the deadline.
+//! argument only reads. The server starts parked, as a replica of nobody. `QUORATE.FENCE PARK` parks
+//! a replica even while it loads. `INFO quorate` has the append-only file's last position, at its
+//! load and since, the record of the last orderly shutdown, how far links extend the deadline, and
+//! whether parking is pending.
 
 mod api;
 mod links;
 mod marker;
+mod parking;
 mod seal;
+mod shutdown;
 
 use std::ffi::{CString, c_int, c_void};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -27,6 +31,7 @@ pub const FILE_NAME: &str = "libquorate_fence.so";
 static SERVER: OnceLock<Server> = OnceLock::new();
 /// Always taken by `try_lock`, since a call under it may enter another hook.
 static MARKERS: Mutex<Markers> = Mutex::new(Markers::new());
+static LAST_SHUTDOWN: OnceLock<Option<CString>> = OnceLock::new();
 static LINKS: Mutex<Option<Links>> = Mutex::new(None);
 /// A replica's reply to `GETACK` has the offset before that command. So a second one is sent, whose
 /// reply shows that the first has arrived.
@@ -56,6 +61,7 @@ extern "C" fn on_event_loop(context: Opaque, _: Event, phase: u64, _: Opaque) {
         seal::check_deadline(server);
         return;
     }
+    parking::finish(server);
     seal::before_replies(server);
     if REPEATS_REQUEST.load(Relaxed) {
         REPEATS_REQUEST.store(false, Relaxed);
@@ -118,6 +124,13 @@ extern "C" fn on_loading(_: Opaque, _: Event, phase: u64, _: Opaque) {
             true => Markers::of_files(server),
             false => Markers::new(),
         };
+        LAST_SHUTDOWN.get_or_init(|| shutdown::last_record(server));
+    }
+}
+
+extern "C" fn on_shutdown(_: Opaque, _: Event, _: u64, _: Opaque) {
+    if let (Some(server), Ok(markers)) = (SERVER.get(), MARKERS.try_lock()) {
+        shutdown::record(server, &markers);
     }
 }
 
@@ -138,13 +151,16 @@ extern "C" fn on_info(context: Opaque, _: c_int) {
         return;
     };
     let until = links.as_ref().map_or(-1, Links::until);
+    let parking = if parking::is_pending() { c"1" } else { c"0" };
     let fields = [
         (
             c"loaded",
             MARKERS.try_lock().ok().and_then(|it| it.loaded()),
         ),
         (c"marked", MARKERS.try_lock().ok().and_then(|it| it.last())),
+        (c"shutdown", LAST_SHUTDOWN.get().cloned().flatten()),
         (c"linked_until", CString::new(until.to_string()).ok()),
+        (c"parking", Some(parking.into())),
     ];
     // SAFETY: this is the hook's argument.
     unsafe { server.add_info(context, &fields) };
@@ -175,8 +191,14 @@ extern "C" fn on_command(context: Opaque, words: *const Opaque, count: c_int) ->
     let Some(server) = SERVER.get() else {
         return api::ERR;
     };
-    let usage = c"ERR the arguments are NANOSECONDS [LEASE_NS NEEDED NAME...]";
-    let run = |arguments: &[String]| set_fence(server, arguments).map(|()| now()).ok_or(usage);
+    let usage = c"ERR the arguments are PARK, or NANOSECONDS [LEASE_NS NEEDED NAME...]";
+    let run = |arguments: &[String]| {
+        let done = match arguments {
+            [word] if word == "PARK" => parking::begin(server).ok_or(c"ERR the link cannot be cut"),
+            _ => set_fence(server, arguments).ok_or(usage),
+        };
+        done.map(|()| now())
+    };
     // SAFETY: these are the hook's arguments.
     unsafe { server.answer(context, words, count, run) }
 }
@@ -201,6 +223,7 @@ pub unsafe extern "C" fn RedisModule_OnLoad(
             (api::LOADING, on_loading),
             (api::FLUSH, on_flush),
             (api::CHILD, on_child),
+            (api::SHUTDOWN, on_shutdown),
         ],
     };
     // SAFETY: the caller vouches for the context.

@@ -66,7 +66,7 @@ impl Links {
 
     /// Counts the acknowledgements so far, and notes the offset for the next ones.
     pub(crate) fn sample(&mut self, server: &Server, now: i64) {
-        let (offset, replicas) = server.replication(|field| {
+        let (offset, replicas) = server.info(c"replication", |field| {
             let line = |at| field(&CString::new(format!("slave{at}")).ok()?);
             let replicas = (0..).map_while(line).filter_map(|it| parse_replica(&it));
             (field(c"master_repl_offset"), Vec::from_iter(replicas))

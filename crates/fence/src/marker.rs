@@ -87,13 +87,8 @@ impl Markers {
 
     /// Starts from the files that the server has just loaded.
     pub(crate) fn of_files(server: &Server) -> Self {
-        let directory = server.setting(c"appenddirname");
-        let name = server.setting(c"appendfilename");
         Self {
-            last: last_in_files(
-                Path::new(directory.as_deref().unwrap_or("appendonlydir")),
-                name.as_deref().unwrap_or("appendonly.aof"),
-            ),
+            last: last_in_files(server),
             is_loaded: true,
             ..Self::new()
         }
@@ -107,6 +102,16 @@ impl Markers {
     /// The last marker, for `INFO`. None is added while writes are paused, as during a shutdown.
     pub(crate) fn last(&self) -> Option<CString> {
         CString::new(self.last.as_ref()?.text()).ok()
+    }
+
+    /// The history of the data, how far its append-only file has got, and its offset in the stream.
+    /// `None` if the file's markers are of an earlier history.
+    pub(crate) fn ends(&self, server: &Server) -> Option<(String, u64, u64)> {
+        let (filed, (history, offset)) = (last_in_files(server)?, server.position()?);
+        match filed.history == history {
+            true => Some((history, filed.offset, offset)),
+            false => (self.is_loaded).then_some((filed.history, filed.offset, filed.offset)),
+        }
     }
 
     pub(crate) fn on_flush(&mut self) {
@@ -139,13 +144,7 @@ impl Markers {
     }
 
     fn update(&mut self, server: &Server, takes_writes: bool, now: i64) {
-        let position = server.replication(|field| {
-            Some((
-                field(c"master_replid")?,
-                field(c"master_repl_offset")?.parse().ok()?,
-            ))
-        });
-        let Some((history, offset)) = position else {
+        let Some((history, offset)) = server.position() else {
             return;
         };
         let before = match &self.last {
@@ -171,7 +170,10 @@ impl Markers {
 }
 
 /// The last marker in the manifest's files, moved on by the commands that follow it.
-fn last_in_files(directory: &Path, name: &str) -> Option<Marker> {
+fn last_in_files(server: &Server) -> Option<Marker> {
+    let [directory, name] = [c"appenddirname", c"appendfilename"].map(|it| server.setting(it));
+    let directory = Path::new(directory.as_deref().unwrap_or("appendonlydir"));
+    let name = name.as_deref().unwrap_or("appendonly.aof");
     let manifest = std::fs::read_to_string(directory.join(format!("{name}.manifest"))).ok()?;
     let (needle, mut bytes) = (format!("\r\n{PREFIX}"), Vec::new());
     for line in manifest.lines().rev().filter(|it| it.contains(" type i")) {

@@ -82,7 +82,7 @@ fn unseal(server: &Server) {
     set_sealed(None);
 }
 
-fn park(server: &Server) -> Option<Vec<u8>> {
+pub(crate) fn park(server: &Server) -> Option<Vec<u8>> {
     server.call(&[c"REPLICAOF", c"127.0.0.1", c"0"])
 }
 

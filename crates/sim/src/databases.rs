@@ -34,7 +34,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 24] = [
+pub const EXPECTED: [&str; 27] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -55,6 +55,9 @@ pub const EXPECTED: [&str; 24] = [
     "primaries lost during a switch",
     "sets resized",
     "power cuts",
+    "orderly shutdowns",
+    "hosts restored from an image",
+    "promotions while a member loads",
     "recoveries",
     "synced primaries that crash",
     "synced primaries that lead again",
@@ -88,11 +91,13 @@ struct Host {
     name: NodeName,
     /// Its clock's rate, in thousandths.
     rate: u64,
-    boot: u64,
+    booted_ms: u64,
     redis: Redis,
     agent: Option<Agent>,
     /// The agent's disk.
     stored: Stored,
+    /// Its disk at the last orderly shutdown.
+    image: Option<restarts::Image>,
 }
 
 impl Host {
@@ -152,7 +157,8 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
     let host = |at: usize| Host {
         name: NodeName::new(&format!("n{at}")).expect("a valid name"),
         rate: random.u64(996..=1_004),
-        boot: 0,
+        booted_ms: 0,
+        image: None,
         redis: Redis::default(),
         agent: None,
         stored: Stored::default(),

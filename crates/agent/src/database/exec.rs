@@ -180,6 +180,8 @@ impl Exec {
             link: quorate_failover::LinkState::default(),
             version: Vec::new(),
             marked: None,
+            shutdown: None,
+            resync: None,
             has_files: true,
             refusal: None,
             is_tail_saved: false,

@@ -203,12 +203,13 @@ impl Server {
         let mut replies = self.connection.call_all(&commands).await?;
         let mut last = || replies.pop().expect("each command has a reply");
         let info = Info(text_of(&last()?));
-        if info.text("loading") == "1" || info.text("async_loading") == "1" {
+        if info.is_loading() && !info.loads_sync() {
             self.vouched = None;
             return Err(io::Error::other("it loads its data"));
         }
         // A replica with `replica-serve-stale-data no` answers MASTERDOWN, and is not faulty.
-        self.refusal = (last().err()).filter(|error| Cause::of(error) != Cause::MasterDown);
+        let is_fault = |error: &io::Error| Cause::of(error) != Cause::MasterDown;
+        self.refusal = (last().err()).filter(|error| is_fault(error) && !info.loads_sync());
         if reads_settings && let Frame::Array(items) = last().map_err(explain_config)? {
             let pairs = items.chunks_exact(2);
             self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
@@ -234,6 +235,7 @@ impl Server {
     ) -> io::Result<Observation> {
         let asked_at = boot_time();
         let (info, reading) = self.exchange(opening).await?;
+        let log = info.log(&mut self.vouched)?;
         let (host, port) = split_address(address).expect("the file was checked");
         let host = self.setting("replica-announce-ip").unwrap_or(host);
         let port = self
@@ -270,7 +272,8 @@ impl Server {
             run: self.run.clone(),
             address: join_address(host, port),
             role,
-            log: info.log(&mut self.vouched)?,
+            resync: info.resync(&log),
+            log,
             attached: info
                 .number("connected_slaves")?
                 .try_into()
@@ -281,6 +284,7 @@ impl Server {
             link,
             version: self.version.clone(),
             marked: info.marked(),
+            shutdown: info.shutdown(),
             has_files: info.has_files(self.setting("save").is_some()),
             refusal: (self.refusal.take()).map(|error| format!("Redis at {address}: {error}")),
             is_tail_saved: false,
@@ -320,12 +324,17 @@ impl Server {
     async fn carry_out(
         &mut self,
         order: &Order,
-        role: &Role,
+        seen: &Observation,
         clients: &mut Clients,
     ) -> io::Result<bool> {
+        let role = &seen.role;
         clients.may_be_stale |= *role == Role::Primary;
         match (order, role) {
             (Order::Observe | Order::Save(_), _) | (Order::Park, Role::Parked) => return Ok(false),
+            (Order::Park, _) if seen.is_loading() => {
+                return self.connection.call(&[FENCE, "PARK"]).await.map(|_| true);
+            }
+            _ if seen.is_loading() => return Ok(false),
             (Order::Park, _) | (Order::Follow { .. }, Role::Primary) => {
                 self.park(role, clients).await?;
             }
@@ -436,7 +445,7 @@ impl Redis {
             };
             let opening = opening.map(|(until, links)| Opening { until, links });
             let mut seen = server.observe(address, opening).await?;
-            if server.carry_out(order, &seen.role, clients).await? {
+            if server.carry_out(order, &seen, clients).await? {
                 seen = server.observe(address, None).await?;
             }
             let is_paused = clients.paused_until.is_some_and(|it| boot_time() < it);

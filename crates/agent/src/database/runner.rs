@@ -21,6 +21,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::divergence::Saver;
 use super::driver::Driver;
+use super::host::this_host;
 use super::hosting::{GroupAnswer, Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
 use super::redis::{logins, process};
@@ -36,7 +37,6 @@ use crate::session::{file_name, state_directories};
 
 /// How often Redis is asked. It bounds how long its death goes unnoticed.
 const REDIS_INTERVAL: Duration = Duration::from_millis(100);
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// What the runner's tasks send it.
 struct Inputs {
@@ -138,7 +138,7 @@ impl Runner {
             port: port.url(),
             ttl,
             busy_timeout: database.busy_timeout(),
-            boot_id: std::fs::read_to_string(BOOT_ID).ok(),
+            host: this_host(&state, &port.address()),
             interval,
             seed: quorate_client::replica::new_data_id().0,
         };

@@ -2,7 +2,7 @@
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use quorate_failover::Stored;
@@ -14,7 +14,7 @@ const FILE_BYTES: usize = 16 * 1024;
 pub(super) struct StateFile {
     pub(super) path: PathBuf,
     /// Keeps a second agent out.
-    _lock: File,
+    lock: File,
 }
 
 impl StateFile {
@@ -35,11 +35,17 @@ impl StateFile {
         };
         let file = Self {
             path: path.into(),
-            _lock: lock,
+            lock,
         };
         // Once for the file, and once for its spare.
         (0..2).try_for_each(|_| file.write(&stored))?;
         Ok((file, stored))
+    }
+
+    /// The lock's device and inode. A copy of the directory has others.
+    pub(super) fn lock_inode(&self) -> Option<(u64, u64)> {
+        let lock = self.lock.metadata().ok()?;
+        Some((lock.dev(), lock.ino()))
     }
 
     /// Overwrites the spare file in place, and swaps the two.
@@ -62,8 +68,6 @@ impl StateFile {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::MetadataExt as _;
-
     use super::*;
 
     #[test]

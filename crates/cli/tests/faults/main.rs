@@ -36,6 +36,7 @@ mod redis;
 mod redis_access;
 mod redis_agents_down;
 mod redis_import;
+mod redis_loading;
 mod redis_recovery;
 mod redis_run;
 mod redis_serving;

@@ -267,3 +267,81 @@ fn primary_with_synced_files_leads_again_after_a_shutdown_while_a_host_is_off() 
         (set.redis(0, &["incr", "last"]) == "2").then_some(())
     });
 }
+
+/// Stops all agents, and then each Redis in order, the primary first.
+fn shut_down(set: &mut Set) {
+    (0..3).for_each(|n| set.nodes[n].agent = None);
+    for n in 0..3 {
+        set.redis(n, &["shutdown"]);
+        eventually("it has stopped", || {
+            set.redis(n, &["ping"]).is_empty().then_some(())
+        });
+        set.nodes[n].redis = None;
+    }
+}
+
+#[test]
+fn set_comes_back_from_an_orderly_shutdown_without_one_of_its_hosts() {
+    let cases = [
+        ("appendonly yes\n", 0),
+        ("appendonly yes\n", 2),
+        ("save 3600 1\n", 0),
+    ];
+    for (files, lost) in cases.into_iter().filter(|_| has_redis()) {
+        let mut set = Set::started_with(files, "");
+        (0..3).for_each(|n| await_files(&set, n));
+        set.write(0, "last");
+        shut_down(&mut set);
+        for n in (0..3).filter(|n| *n != lost) {
+            set.start_redis(n);
+            set.spawn_agent(n);
+        }
+        let primary = set.wait_primary(lost);
+        assert_eq!(set.redis(primary, &["incr", "last"]), "2");
+        let status = set.cluster.run(&["status"]);
+        assert!(!format!("{status:?}").contains("has recovered"));
+    }
+}
+
+#[test]
+fn host_that_is_restored_from_an_image_of_its_disk_does_not_win() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with("appendonly yes\n", "");
+    (0..3).for_each(|n| await_files(&set, n));
+    shut_down(&mut set);
+    (0..3).for_each(|n| in_home(&set, n, &format!("cp -a . ../image{n}")));
+    start_all(&mut set);
+    let primary = set.wait_well();
+    (0..3).for_each(|n| await_files(&set, n));
+    set.write(primary, "later");
+    shut_down(&mut set);
+    in_home(
+        &set,
+        primary,
+        &format!("rm -r ./*; cp -a ../image{primary}/. ."),
+    );
+    set.start_redis(primary);
+    set.start_agent(primary);
+    eventually("it is polled alone", || {
+        let why = set.cluster.run(&["why", "db/0000"]).ok();
+        why.contains("poll").then_some(())
+    });
+    for n in (0..3).filter(|n| *n != primary) {
+        set.start_redis(n);
+        set.spawn_agent(n);
+    }
+    assert_eq!(set.redis(set.wait_well(), &["get", "later"]), "1");
+}
+
+#[test]
+fn set_comes_back_from_a_power_cut_before_its_old_sessions_expire() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "ttl = '10m'");
+    cut_power(&mut set);
+    start_all(&mut set);
+    assert_eq!(set.redis(set.wait_well(), &["incr", "first"]), "2");
+}

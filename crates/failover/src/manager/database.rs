@@ -117,8 +117,10 @@ impl Database {
                     stored.note_saved(tail.range);
                 }
                 (self.outage, self.is_given_links) = (None, false);
-                let unchanged =
-                    (self.seen.as_ref()).filter(|it| it.observation.log == observation.log);
+                let unchanged = (self.seen.as_ref()).filter(|seen| {
+                    let last = &seen.observation;
+                    last.log == observation.log && last.resync == observation.resync
+                });
                 let changed_at = unchanged.map_or(now, |seen| seen.changed_at);
                 let since = self.seen.as_ref().and_then(|seen| seen.refusing_since);
                 self.seen = Some(Seen {
@@ -144,8 +146,8 @@ impl Database {
             stored.check_age(observation);
         }
         let has_restarted = stored.is_new_run(observation);
-        if let Some(reached) = self.reached.filter(|_| has_restarted) {
-            stored.keep_vote(observation, reached);
+        if has_restarted {
+            stored.keep_vote(observation, self.reached);
         }
         stored.observe(observation, || new_id);
         self.reached = (stored.exact_position(&observation.log)).map(|at| DataPosition {

@@ -54,6 +54,7 @@ impl Manager {
         }
         if self.stored.shard.is_some() {
             self.stored.learn(&status.lineages);
+            self.stored.witness(&status);
             if let Some(serving) = &status.serving {
                 self.raise_fence(serving.token);
                 self.session.end_poll(serving.token);
@@ -134,11 +135,11 @@ impl Manager {
             _ if self.options.is_paused && has_joined && may_be_by_hand => Order::Observe,
             // Its last position is known only once it no longer gets the old tenure's writes.
             Some(address) if seen.role.may_get_writes_besides(&address) => Order::Park,
-            Some(address) => Order::Follow {
+            Some(address) if !seen.is_loading() => Order::Follow {
                 token: serving.token,
                 address,
             },
-            None => Order::Observe,
+            _ => Order::Observe,
         }
     }
 
@@ -241,24 +242,41 @@ impl Manager {
         self.answer_poll(now, token, since);
     }
 
+    /// The answer of a copy that a full sync has left without data. It cannot lead, so it answers
+    /// only if enough members are polled, and one of them has more than it ever confirmed.
+    fn outranked_position(
+        &self,
+        now: Time,
+        token: FencingToken,
+        seen: &Observation,
+    ) -> Option<DataPosition> {
+        let (dropped, set) = (self.stored.dropped_position(seen)?, self.session.set()?);
+        let is_voter = |peer: &&Status| peer.polled >= token && peer.has_vote(set);
+        let voters = Vec::from_iter(self.peers.fresh(now).filter(is_voter));
+        let is_outranked = voters.iter().any(|peer| peer.position > Some(dropped));
+        (is_outranked && voters.len() + 1 >= set.answers_needed()).then_some(dropped)
+    }
+
     /// Answers once the database is parked. No promise has bound this node since `free_at`.
     fn answer_poll(&mut self, now: Time, token: FencingToken, free_at: Time) {
         let Some(seen) = self.database.parked_since(now, free_at) else {
             return;
         };
-        let Some(position) = self.stored.position(&seen.log) else {
-            if now >= free_at + LINEAGE_TIMEOUT {
+        let held = self.stored.position_to_lead(seen);
+        let Some(position) = held.or_else(|| self.outranked_position(now, token, seen)) else {
+            if !seen.is_loading() && now >= free_at + LINEAGE_TIMEOUT {
                 self.stored.replace_copy(seen, self.new_data_id(now));
                 self.session.report_soon(now);
             }
             return;
         };
-        let is_trusted = self.stored.trusts_position(&seen.log);
+        let is_trusted = held.is_none() || self.stored.trusts_position(&seen.log);
         let data = self.stored.data().expect("the database was observed");
         // The servers take an answer only for the copy that stands.
         let assignment = self.session.assignment();
         let stands = assignment.is_some_and(|assignment| assignment.standing == Some(data));
-        if !stands || now < free_at + self.answer_delay(now, position) {
+        let is_due = now >= free_at + self.answer_delay(now, position);
+        if !stands || !is_due || self.stored.awaits_witnesses() {
             return;
         }
         let tenure = self.session.end_poll(token).expect("it is open").tenure;

@@ -7,7 +7,7 @@ use quorate_types::{FencingToken, Member, NodeName, Position, ReplicaReport, Tim
 use super::handover::{HANDOVER_TIMEOUT, Handover, Outcome};
 use super::tenure::{Downtime, Facts, Lead, Tenure};
 use super::{Manager, Output};
-use crate::driver::{Order, Role};
+use crate::driver::{Observation, Order, Role};
 use crate::status::{Serving, Status};
 
 /// How long a hung primary without a successor keeps its tenure. That blocks `accept-loss`.
@@ -170,7 +170,12 @@ impl Manager {
     /// Takes up the tenure that the servers have given this node, or releases it.
     fn begin_leading(&mut self, now: Time, token: FencingToken) {
         let may_begin = token > self.stored.led && self.may_lead(now, token);
-        let Some(seen) = self.database.last().filter(|_| may_begin) else {
+        let has_data = |seen: &&Observation| self.stored.position_to_lead(seen).is_some();
+        let Some(seen) = self
+            .database
+            .last()
+            .filter(|seen| may_begin && has_data(seen))
+        else {
             return self.release(token, None);
         };
         self.stored.begin_tenure(token, &seen.log);

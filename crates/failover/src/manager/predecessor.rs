@@ -1,42 +1,123 @@
-//! Takes over from an agent that has crashed, without waiting for its session to expire.
+//! Takes over from an agent that has died, without waiting for its session to expire.
 //!
-//! The lock on the state file shows that the last agent has ended, unless the file was copied. A
-//! copy shows by another boot or another process of the database.
+//! The agent's file names that session. A copy of the file names it too, while the original agent
+//! may still lead. So the agent first needs evidence that it runs where its predecessor did.
+
+use std::net::IpAddr;
 
 use quorate_types::{SessionKey, Time};
+use serde::{Deserialize, Serialize};
 
 use super::Manager;
 use super::follow::REJOIN_TIMEOUT;
 use crate::stored::LastSession;
 
+/// Where an agent runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Host {
+    /// Identifies the lock on the agent's file. It changes with a copy, and with each boot.
+    pub lock_id: Option<String>,
+    /// The address that the agent announces, if it is one of this host's, and not loopback.
+    pub address: Option<IpAddr>,
+    /// When the host was started.
+    pub booted_at: Time,
+}
+
+impl LastSession {
+    /// From when its agent certainly has no lease any more, as seen from this host.
+    fn leaseless_at(&self, host: &Host) -> Option<Time> {
+        if host.lock_id.is_some() && host.lock_id == self.host.lock_id {
+            return Some(Time::ZERO);
+        }
+        // A machine that had this address had lost the network before this one started.
+        let has_address = host.address.is_some() && host.address == self.host.address;
+        has_address.then(|| host.booted_at + self.ttl)
+    }
+}
+
 impl Manager {
     /// The servers have opened a session.
     pub fn on_opened(&mut self, key: SessionKey) {
-        let known = self.settings.boot_id.clone().zip(self.server_id().cloned());
-        self.stored.session = known.map(|(boot_id, run)| LastSession { key, boot_id, run });
+        self.stored.last_session = self.database_address().map(|database| LastSession {
+            key,
+            ttl: self.settings.ttl,
+            host: self.settings.host.clone(),
+            database: database.clone(),
+        });
         self.predecessor = None;
     }
 
-    /// The session to close before one is opened. Its tenure takes no writes any more.
+    /// A session whose tenure takes no writes any more, and from when it may be closed.
     #[must_use]
-    pub fn abandoned_session(&self) -> Option<SessionKey> {
-        self.same_predecessor()
+    pub fn abandoned_session(&self) -> Option<(SessionKey, Time)> {
+        self.dead_predecessor()
             .filter(|_| !self.parks_for_predecessor())
     }
 
-    fn same_predecessor(&self) -> Option<SessionKey> {
-        let last = self.predecessor.as_ref()?;
-        (Some(&last.run) == self.server_id()).then_some(last.key)
+    /// `None` with the driver `exec`, whose commands may outlast an agent for a moment.
+    fn database_address(&self) -> Option<&String> {
+        self.server_id().and(Some(&self.database.last()?.address))
+    }
+
+    fn dead_predecessor(&self) -> Option<(SessionKey, Time)> {
+        let is_of_database = |last: &&LastSession| Some(&last.database) == self.database_address();
+        let last = self.predecessor.as_ref().filter(is_of_database)?;
+        Some((last.key, last.leaseless_at(&self.settings.host)?))
     }
 
     pub(super) fn parks_for_predecessor(&self) -> bool {
-        self.same_predecessor().is_some() && self.tenure.is_stopping()
+        self.dead_predecessor().is_some() && self.tenure.is_stopping()
     }
 
     /// Has the replicas wait for the last primary, whose own answer elects it again.
     pub(super) fn expect_rejoin(&mut self, now: Time) {
         if self.parks_for_predecessor() && self.stored.led == self.stored.fence {
             self.rejoins_until = now + REJOIN_TIMEOUT;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use quorate_types::{Revision, SessionId};
+
+    use super::*;
+
+    #[test]
+    fn only_the_same_lock_or_the_same_address_shows_that_an_agent_is_gone() {
+        let host = |lock_id: Option<&str>, address: Option<u8>| Host {
+            lock_id: lock_id.map(String::from),
+            address: address.map(|last| IpAddr::from([10, 0, 0, last])),
+            booted_at: Time(7),
+        };
+        let ttl = Duration::from_secs(2);
+        for (earlier, own, expected) in [
+            (
+                host(Some("a"), None),
+                host(Some("a"), None),
+                Some(Time::ZERO),
+            ),
+            (
+                host(Some("a"), Some(1)),
+                host(Some("b"), Some(1)),
+                Some(Time(7) + ttl),
+            ),
+            (host(Some("a"), Some(1)), host(Some("b"), Some(2)), None),
+            (host(Some("a"), Some(1)), host(Some("b"), None), None),
+            (host(None, None), host(None, None), None),
+        ] {
+            let last = LastSession {
+                key: SessionKey {
+                    id: SessionId(1),
+                    created: Revision(1),
+                },
+                ttl,
+                host: earlier,
+                database: String::new(),
+            };
+            assert_eq!(last.leaseless_at(&own), expected);
         }
     }
 }

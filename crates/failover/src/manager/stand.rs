@@ -62,6 +62,25 @@ impl Manager {
         }
     }
 
+    /// Gives up the vote of a copy that was restored together with its agent's file. That is ruled
+    /// out once enough members to make up a poll have been heard.
+    pub(super) fn check_rollback(&mut self, now: Time) {
+        let (node, id) = (&self.settings.node, self.new_data_id(now));
+        let objects = |peer: &Status| self.stored.is_rolled_back(node, peer);
+        if let Some(seen) = self.database.last()
+            && self.peers.all().any(objects)
+        {
+            self.stored.replace_copy(seen, id);
+            self.session.report_soon(now);
+        }
+        if let Some(set) = self.session.set() {
+            let is_member = |peer: &&Status| set.member_on(&peer.node).is_some();
+            if self.peers.all().filter(is_member).count() + 1 >= set.answers_needed() {
+                self.stored.note_witnesses();
+            }
+        }
+    }
+
     /// Stands with this copy, and asks for it to become a member.
     pub(super) fn report_copy(&mut self, now: Time) {
         let (Some(seen), Some(assignment)) =

@@ -3,7 +3,7 @@
 use quorate_types::{DataPosition, NodeHealth, NodeName, ReplicaSet, Time};
 
 use super::Manager;
-use crate::driver::{Log, Role};
+use crate::driver::{Log, Observation, Role};
 use crate::status::{NOT_IN_SYNC, Status, View};
 
 impl Manager {
@@ -27,8 +27,14 @@ impl Manager {
             is_rejoining: now < self.rejoins_until,
             is_cut_off: self.session.is_cut_off(now),
             is_hung: is_down && !self.database.is_dead(),
+            is_loading: self
+                .database
+                .current(now)
+                .is_some_and(Observation::is_loading),
             is_hidden: last.is_some_and(|seen| seen.is_hidden),
             lineages: self.stored.lineages.clone(),
+            restart: self.stored.last_restart(),
+            witnessed: self.stored.witnessed.clone(),
             promise: None,
             link_promise: self.stored.link_promise,
             link_name: last.and_then(|seen| seen.link.name.clone()),

@@ -2,10 +2,10 @@
 
 use quorate_types::{DataPosition, FencingToken};
 
-use super::Stored;
+use super::{Identity, Stored};
 use crate::driver::{Loaded, Log, Observation};
 
-/// The stream has bytes that no file has, such as those of `WAIT`. So a copy that is known to have
+/// The stream has bytes that no file has, such as those of `WAIT`. So a primary that is known to have
 /// all writes ranks this much above its offset.
 const UNFILED_BYTES_MAX: u64 = 1 << 20;
 
@@ -37,30 +37,48 @@ impl Stored {
         let (copy, Log::History { id, loaded, .. }) = (self.copy.as_ref()?, log) else {
             return None;
         };
-        let Some((mut position, _)) = self.loaded(log) else {
+        let Some((position, _)) = self.loaded(log) else {
             let (history, offset) = loaded.as_ref()?.before.as_ref()?;
             let is_origin = copy.origin.as_ref() == Some(id);
             return self.position_in(history, *offset).filter(|_| is_origin);
         };
-        if copy.is_complete {
-            position.offset = position.offset.saturating_add(UNFILED_BYTES_MAX);
-        }
-        Some(position)
+        Some(position.max(copy.complete_at.unwrap_or_default()))
     }
 
-    /// Call it before [`observe`](Self::observe), if this agent has outlived the database, and last
-    /// saw it at `reached`. The host's cache then has all that was written to the file, and only a
-    /// file that somebody has put back ends earlier.
-    pub(crate) fn keep_vote(&mut self, seen: &Observation, reached: DataPosition) {
-        let (before, Some(data)) = (self.clone(), self.data()) else {
+    /// Lets a restarted copy keep its id if it has provably lost nothing. Call it before
+    /// [`observe`](Self::observe). `watched` is where this agent last saw the earlier process.
+    pub(crate) fn keep_vote(&mut self, seen: &Observation, watched: Option<DataPosition>) {
+        let Some(earlier) = self.copy.clone() else {
             return;
         };
-        self.replace_copy(seen, data);
-        let is_synced = self.loaded(&seen.log).is_some_and(|(_, it)| it.is_synced);
-        match is_synced && self.loaded_rank(&seen.log) >= Some(reached) {
-            true => self.copy.iter_mut().for_each(|it| it.is_complete = true),
-            false => *self = before,
+        self.copy = Some(Identity::of(seen, earlier.data));
+        let end = self.end_at_shutdown(seen, &earlier.run);
+        match end.or_else(|| self.end_of_synced_primary(&seen.log, watched?)) {
+            Some(end) => self.copy.iter_mut().for_each(|copy| {
+                copy.complete_at = earlier.complete_at.max(Some(end));
+                copy.restarts = earlier.restarts.saturating_add(1);
+                copy.awaits_witnesses = earlier.awaits_witnesses || watched.is_none();
+            }),
+            None => self.copy = Some(earlier),
         }
+    }
+
+    /// Where the earlier process stopped, if all that it wrote to its files was loaded. A record
+    /// counts only for the start that follows it, so one from a backup proves nothing.
+    fn end_at_shutdown(&self, seen: &Observation, run: &str) -> Option<DataPosition> {
+        let shutdown = seen.shutdown.as_ref().filter(|it| it.run == run)?;
+        let at = |offset| self.position_in(&shutdown.history, offset);
+        let held = (self.exact_position(&seen.log)).or(self.loaded_rank(&seen.log))?;
+        at(shutdown.offset).filter(|_| Some(held) >= at(shutdown.filed))
+    }
+
+    /// While the agent runs, the host's cache has all that was written to the file. Only a file that
+    /// somebody has put back ends before `watched`.
+    fn end_of_synced_primary(&self, log: &Log, watched: DataPosition) -> Option<DataPosition> {
+        let (mut end, loaded) = self.loaded(log)?;
+        let is_complete = loaded.is_synced && end >= watched;
+        end.offset = end.offset.saturating_add(UNFILED_BYTES_MAX);
+        is_complete.then_some(end)
     }
 
     /// Whether the others may go on without newer data that this node may yet find or explain.
@@ -80,7 +98,7 @@ mod tests {
 
     use super::super::tests::seen;
     use super::*;
-    use crate::driver::Role;
+    use crate::driver::{Role, Shutdown};
 
     const FIRST: FencingToken = FencingToken(7);
 
@@ -140,7 +158,7 @@ mod tests {
             (None, 1, false),
         ] {
             let ([mut stored, _], seen) = (pair(), restarted(file));
-            stored.keep_vote(&seen, at(50));
+            stored.keep_vote(&seen, Some(at(50)));
             stored.observe(&seen, || DataId(9));
             assert_eq!(stored.data() == Some(DataId(1)), is_kept, "{seen:?}");
             assert_eq!(stored.position(&seen.log), Some(at(rank)));
@@ -148,9 +166,34 @@ mod tests {
     }
 
     #[test]
+    fn an_orderly_shutdown_keeps_the_vote_only_with_the_files_of_that_process() {
+        let appended = |offset| restarted(file("b", offset, true, false));
+        for (mut seen, run, rank, is_kept) in [
+            (appended(50), "1", 60, true),
+            (appended(49), "1", 49, false),
+            (appended(50), "older", 50, false),
+            (seen("2", Role::Parked, "b", 60), "1", 60, true),
+            (seen("2", Role::Parked, "b", 40), "1", 40, false),
+            (restarted(None), "1", 0, false),
+        ] {
+            let [_, mut stored] = pair();
+            seen.shutdown = Some(Shutdown {
+                run: run.into(),
+                history: "b".into(),
+                filed: 50,
+                offset: 60,
+            });
+            stored.keep_vote(&seen, None);
+            stored.observe(&seen, || DataId(9));
+            assert_eq!(stored.data() == Some(DataId(2)), is_kept, "{seen:?}");
+            assert_eq!(stored.position(&seen.log), Some(at(rank)));
+        }
+    }
+
+    #[test]
     fn a_copy_that_kept_its_vote_has_no_position_once_its_data_is_flushed() {
         let ([mut stored, _], seen) = (pair(), restarted(file("b", 50, true, true)));
-        stored.keep_vote(&seen, at(50));
+        stored.keep_vote(&seen, Some(at(50)));
         stored.observe(&seen, || DataId(9));
         assert_eq!(stored.position(&restarted(None).log), None);
     }

@@ -17,6 +17,13 @@ pub(super) struct Pin {
     pub(super) is_open: bool,
 }
 
+impl Pin {
+    /// The log that a history id stands for, if it is the alias.
+    pub(super) fn log_of(&self, id: &String) -> Option<&Log> {
+        (self.alias.as_ref() == Some(id)).then_some(&self.log)
+    }
+}
+
 impl Stored {
     /// The last position of each tenure in the history that ends at `end`, the oldest first.
     pub(crate) fn history(&self, end: DataPosition) -> Vec<DataPosition> {
@@ -151,8 +158,8 @@ impl Stored {
         if pin.is_open && !matches!(&pin.log, Log::History { id: own, .. } if own == id) {
             pin.alias = Some(id.clone());
         }
-        if pin.alias.as_ref() == Some(id) {
-            seen.log = pin.log.clone();
+        if let Some(log) = pin.log_of(id) {
+            seen.log = log.clone();
         }
     }
 }

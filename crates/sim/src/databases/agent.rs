@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use quorate_coord::{Command, NodeSpec, ShardCommand};
-use quorate_failover::{Manager, Order, Outage, Output, SetOptions, Settings, View};
+use quorate_failover::{Host, Manager, Order, Outage, Output, SetOptions, Settings, View};
 use quorate_types::{
     ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
     Time,
@@ -57,7 +57,11 @@ impl World {
             port: at.to_string(),
             ttl: Duration::from_millis(TTL_MS),
             busy_timeout: Duration::from_millis(2 * TTL_MS),
-            boot_id: Some(host.boot.to_string()),
+            host: Host {
+                lock_id: Some(host.booted_ms.to_string()),
+                address: Some([10, 0, 0, at as u8].into()),
+                booted_at: host.time(host.booted_ms),
+            },
             interval: Duration::from_millis(30),
             seed: life,
         };
@@ -362,7 +366,8 @@ impl World {
         let Some(session) = &mut agent.session else {
             let is_free = (state.node(&host.name)).is_none_or(|node| node.session.is_none());
             let abandoned = agent.manager.abandoned_session();
-            let abandoned = abandoned.filter(|key| state.session(key.id).is_some());
+            let abandoned =
+                abandoned.filter(|(key, from)| *from <= now && state.session(key.id).is_some());
             if is_due {
                 agent.asked_ms = now_ms;
                 self.cluster.read(client);
@@ -370,7 +375,7 @@ impl World {
             if !agent.manager.wants_session(now) || !self.cluster.is_idle(client) {
                 return;
             }
-            if let Some(session) = abandoned {
+            if let Some((session, _)) = abandoned {
                 self.cluster
                     .propose(client, Command::CloseSession { session });
                 self.count("sessions closed by a restarted agent");

@@ -4,12 +4,14 @@ use quorate_coord::Command;
 use quorate_types::{NodeName, ShardOrder, TransferMode};
 
 use super::servers::{set, shard, spec};
-use super::{Client, FAULTY_MS, HOSTS, SERVERS, TTL_MS, Weather, World};
+use super::{Client, FAULTY_MS, HOSTS, SERVERS, TICK_MS, TTL_MS, Weather, World};
 
 /// What happens to a primary some time after a fault has prepared it.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Sequel {
     Hangs(usize),
+    /// Its agent restarts, and it hangs before that has parked it.
+    LosesAgent(usize),
     /// It is cut off, and those who promised not to replace it restart at once.
     LosesPromisers(usize),
 }
@@ -69,6 +71,11 @@ impl World {
             Weather::ServersAway => 0,
             Weather::Switches => 1,
             Weather::Recovering if self.random.u8(..12) == 0 => 19,
+            Weather::Recovering
+                if self.is_whole() && self.has_all_votes() && self.random.bool() =>
+            {
+                24
+            }
             _ if self.random.u8(..20) == 0 => 20,
             _ if self.random.u8(..10) == 0 => self.random.u8(22..24),
             _ => self.random.u8(..17),
@@ -96,11 +103,8 @@ impl World {
             20 => self.crash_synced_primary(until_ms),
             21 => self.stop_agents(FAULTY_MS.end),
             22 => self.lead_by_links(),
-            23 => {
-                let links = (0..HOSTS).map(|other| (at.min(other), at.max(other)));
-                self.cuts
-                    .extend(links.map(|link| (link, until_ms + 2 * TTL_MS)));
-            }
+            24 => self.shut_down_site(until_ms),
+            23 => self.cut_from_peers(at, until_ms + 2 * TTL_MS),
             _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
             }
@@ -130,6 +134,15 @@ impl World {
         let at_ms = self.now_ms + self.random.u64(TTL_MS..3 * TTL_MS);
         self.stop_agents(at_ms + 2 * TTL_MS);
         self.sequel = Some((Sequel::LosesPromisers(primary), at_ms));
+    }
+
+    /// A primary is then writable only by its lease, until its replicas depose it.
+    fn cut_from_peers(&mut self, at: usize, until_ms: u64) {
+        let links = (0..HOSTS).map(|other| (at.min(other), at.max(other)));
+        self.cuts.extend(links.map(|link| (link, until_ms)));
+        if self.random.u8(..3) == 0 {
+            self.sequel = Some((Sequel::LosesAgent(at), self.now_ms + TTL_MS));
+        }
     }
 
     fn stop_servers(&mut self, until_ms: u64) {
@@ -194,6 +207,10 @@ impl World {
         let until_ms = self.now_ms + 2 * TTL_MS;
         match sequel {
             Sequel::Hangs(primary) => self.hosts[primary].redis.stopped_until_ms = until_ms,
+            Sequel::LosesAgent(primary) => {
+                self.restart_agent(primary, self.now_ms);
+                self.sequel = Some((Sequel::Hangs(primary), self.now_ms + 3 * TICK_MS));
+            }
             Sequel::LosesPromisers(primary) => {
                 self.isolate(primary, until_ms);
                 for at in (0..HOSTS).filter(|at| *at != primary) {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_failover::{LinkState, Links, Loaded, Log, Observation, Order, Role};
+use quorate_failover::{LinkState, Links, Loaded, Log, Observation, Order, Resync, Role, Shutdown};
 use quorate_types::Time;
 
-use super::{HOSTS, Weather, World};
+use super::{FAULTY_MS, HOSTS, Host, TTL_MS, Weather, World};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -35,14 +35,25 @@ pub(super) struct Redis {
     pub(super) files: (u64, usize),
     /// The marker of the append-only file that it has restarted from.
     pub(super) loaded: Option<Loaded>,
-    /// A full sync has dropped its data, but not yet its history.
-    pub(super) is_flushed: bool,
+    /// What the fence recorded at the last orderly shutdown.
+    pub(super) shutdown: Option<Shutdown>,
+    /// How many writes a full sync has dropped. It has not replaced the history yet.
+    pub(super) dropped: Option<usize>,
+    pub(super) load: Option<Load>,
     pub(super) deadline: Time,
     pub(super) fence_links: Option<FenceLinks>,
     pub(super) is_paused: bool,
     /// Its node has left the set, and its agent has yet to park it. `WAIT` must not count it then:
     /// docs/internals/failover.md#what-is-not-promised.
     pub(super) is_stray: bool,
+}
+
+/// A full sync that has arrived, and is being loaded.
+#[derive(Clone, Debug)]
+pub(super) struct Load {
+    history: u64,
+    writes: Vec<u64>,
+    until_ms: u64,
 }
 
 /// What the fence keeps to extend its deadline.
@@ -117,9 +128,17 @@ impl Redis {
             }
     }
 
+    fn join(&mut self, history: u64) {
+        (self.history, self.files.0) = (history, history);
+        (self.loaded, self.dropped) = (None, None);
+        if let Mode::Replica { is_linked, .. } = &mut self.mode {
+            *is_linked = true;
+        }
+    }
+
     fn can_continue(&self, replica: &Self) -> bool {
         let offset = replica.writes.len();
-        !replica.is_flushed
+        replica.dropped.is_none()
             && (replica.history == self.history && offset <= self.writes.len()
                 || replica.history == self.parent.0 && offset <= self.parent.1)
     }
@@ -140,6 +159,7 @@ impl World {
             self.last_id = id;
         }
         match redis.mode {
+            _ if redis.load.is_some() => self.finish_load(at),
             Mode::Primary if now >= redis.deadline => redis.mode = Mode::Parked,
             Mode::Primary => redis.extend_deadline(now),
             Mode::Replica { of, .. } => self.replicate(at, of),
@@ -178,27 +198,31 @@ impl World {
     }
 
     fn sync(&mut self, at: usize, of: usize) {
+        let is_slow = FAULTY_MS.contains(&self.now_ms) && self.random.u8(..3) == 0;
+        let until_ms = self.now_ms + self.random.u64(..if is_slow { 6 * TTL_MS } else { 20 });
         let (source, own) = (self.hosts[of].redis.clone(), &mut self.hosts[at].redis);
-        let is_partial = source.can_continue(own);
-        if !is_partial && !own.is_flushed {
-            (own.writes, own.is_flushed, own.loaded) = (Vec::new(), true, None);
-            return;
+        if source.can_continue(own) {
+            own.join(source.history);
+            return self.count("partial syncs");
         }
-        if !is_partial {
-            own.writes = source.writes;
-            own.files.1 = own.writes.len();
-        }
-        (own.files.0, own.loaded) = (source.history, None);
-        (own.history, own.is_flushed) = (source.history, false);
-        own.mode = Mode::Replica {
-            of,
-            is_linked: true,
-        };
-        self.count(if is_partial {
-            "partial syncs"
-        } else {
-            "full syncs"
+        own.dropped.get_or_insert(own.writes.len());
+        (own.writes, own.loaded) = (Vec::new(), None);
+        own.load = Some(Load {
+            history: source.history,
+            writes: source.writes,
+            until_ms,
         });
+    }
+
+    /// Some loads fail. After the others, a replica that is not parked confirms writes at once.
+    fn finish_load(&mut self, at: usize) {
+        let (now_ms, own) = (self.now_ms, &mut self.hosts[at].redis);
+        let load = own.load.take_if(|load| load.until_ms <= now_ms);
+        if let Some(load) = load.filter(|_| self.random.u8(..8) > 0) {
+            (own.files.1, own.writes) = (load.writes.len(), load.writes);
+            own.join(load.history);
+            self.count("full syncs");
+        }
     }
 
     /// `WAIT 1` is satisfied by any replica of the primary.
@@ -229,8 +253,12 @@ impl World {
             redis.run > 0 && redis.follows(at)
         };
         let replicas = Vec::from_iter((0..HOSTS).filter(follows).map(|at| at.to_string()));
+        let members = self.members();
+        let loads = |host: &Host| host.redis.load.is_some() && members.contains(&host.name);
+        let has_loading_member = self.hosts.iter().any(loads);
         let redis = &mut self.hosts[at].redis;
         match (order, redis.mode) {
+            _ if redis.load.is_some() && *order != Order::Park => {}
             (Order::Park, _) | (Order::Follow { .. }, Mode::Primary) => {
                 (redis.mode, redis.is_paused, redis.is_stray) = (Mode::Parked, false, false);
             }
@@ -250,10 +278,13 @@ impl World {
                 (redis.parent, redis.history) = ((redis.history, redis.writes.len()), id);
                 redis.mode = Mode::Primary;
                 redis.set_fence(*until, links.clone());
-                (redis.is_paused, redis.is_flushed, redis.is_stray) = (false, false, false);
+                (redis.is_paused, redis.dropped, redis.is_stray) = (false, None, false);
                 redis.files = (id, redis.writes.len());
                 if redis.loaded.take().is_some_and(|loaded| loaded.is_synced) {
                     self.count("synced primaries that lead again");
+                }
+                if has_loading_member {
+                    self.count("promotions while a member loads");
                 }
                 self.count("promotions");
             }
@@ -284,7 +315,7 @@ impl World {
             },
             log: Log::History {
                 id: redis.history.to_string(),
-                offset: (!redis.is_flushed).then_some(redis.writes.len() as u64),
+                offset: redis.dropped.is_none().then_some(redis.writes.len() as u64),
                 is_append_only: true,
                 has_backlog: true,
                 loaded: redis.loaded.clone(),
@@ -302,6 +333,11 @@ impl World {
             is_hidden: false,
             has_fence: true,
             marked: None,
+            shutdown: redis.shutdown.clone(),
+            resync: redis.dropped.map(|dropped| Resync {
+                dropped: dropped as u64,
+                is_loading: redis.load.is_some(),
+            }),
             has_files: false,
             refusal: None,
         }

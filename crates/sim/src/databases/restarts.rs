@@ -1,6 +1,6 @@
 //! Databases that restart, from whatever their files have kept.
 
-use quorate_failover::{Loaded, Stored};
+use quorate_failover::{Loaded, Shutdown, Stored};
 
 use super::redis::{Mode, Redis};
 use super::{HOSTS, TTL_MS, Weather, World};
@@ -18,6 +18,13 @@ enum File {
     Synced {
         is_put_back: bool,
     },
+}
+
+/// A copy of a host's disk, taken while the host was shut down.
+#[derive(Clone, Debug)]
+pub(super) struct Image {
+    redis: Redis,
+    stored: Stored,
 }
 
 impl World {
@@ -51,9 +58,63 @@ impl World {
             let file = [File::Snapshot, File::Marked][self.random.usize(..2)];
             self.note_loss(at);
             self.restart_redis(at, file, until_ms);
-            self.hosts[at].boot += 1;
-            self.restart_agent(at, until_ms);
+            self.reboot(at, until_ms);
         }
+    }
+
+    fn reboot(&mut self, at: usize, until_ms: u64) {
+        self.hosts[at].booted_ms = self.now_ms;
+        self.restart_agent(at, until_ms);
+    }
+
+    /// All hosts are shut down in order. One of them stays off for long, or comes back with older
+    /// data: only its database's files, or its whole disk as it was at the last shutdown.
+    pub(super) fn shut_down_site(&mut self, until_ms: u64) {
+        self.count("orderly shutdowns");
+        let (odd, fault) = (self.random.usize(..HOSTS), self.random.u8(..3));
+        let earlier = self.hosts[odd].image.take();
+        for at in 0..HOSTS {
+            let stays_off = at == odd && fault == 0;
+            let until_ms = until_ms + self.random.u64(..if stays_off { 10 } else { 2 } * TTL_MS);
+            self.note_loss(at);
+            self.shut_down(at, until_ms, at == odd && fault == 1);
+            self.reboot(at, until_ms);
+        }
+        if let Some(Image { redis, stored }) = earlier.filter(|_| fault == 2) {
+            self.count("hosts restored from an image");
+            // The image lacks the agent's last promises.
+            let stopped_until_ms = self.now_ms + TTL_MS;
+            self.hosts[odd].redis = Redis {
+                stopped_until_ms,
+                ..redis
+            };
+            self.hosts[odd].stored = stored;
+            self.reboot(odd, stopped_until_ms);
+            self.forget_lost_writes();
+        }
+    }
+
+    fn shut_down(&mut self, at: usize, until_ms: u64, is_put_back: bool) {
+        let file = [File::Snapshot, File::Marked][self.random.usize(..2)];
+        let redis = &mut self.hosts[at].redis;
+        if redis.run == 0 {
+            redis.stopped_until_ms = until_ms;
+            return;
+        }
+        let offset = redis.writes.len() as u64;
+        redis.shutdown = redis.dropped.is_none().then(|| Shutdown {
+            run: redis.run.to_string(),
+            history: redis.files.0.to_string(),
+            filed: offset,
+            offset,
+        });
+        if !is_put_back {
+            redis.files.1 = redis.writes.len();
+        }
+        self.restart_redis(at, file, until_ms);
+        let host = &mut self.hosts[at];
+        let (redis, stored) = (host.redis.clone(), host.stored.clone());
+        host.image = Some(Image { redis, stored });
     }
 
     /// It keeps its vote only if its agent has seen it last, so this may count as a loss.
@@ -86,9 +147,10 @@ impl World {
         };
         let mut redis = Redis {
             stopped_until_ms: until_ms,
+            shutdown: old.shutdown,
             ..Redis::default()
         };
-        if file != File::None && !old.is_flushed {
+        if file != File::None && old.dropped.is_none() {
             (redis.writes, redis.files) = (old.writes[..length].to_vec(), old.files);
             match file {
                 File::Snapshot => redis.history = old.files.0,

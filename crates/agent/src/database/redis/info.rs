@@ -2,7 +2,7 @@
 
 use std::io;
 
-use quorate_failover::{Loaded, Log, Role};
+use quorate_failover::{Loaded, Log, Resync, Role, Shutdown};
 
 use crate::resp::{info_field, join_address};
 
@@ -25,12 +25,37 @@ impl Info {
             .filter_map(|it| it.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok())
     }
 
+    pub(super) fn is_loading(&self) -> bool {
+        self.text("loading") == "1" || self.text("async_loading") == "1"
+    }
+
+    /// Whether the fence has cut the link, and parks the server once it has loaded.
+    fn is_parking(&self) -> bool {
+        self.text("quorate_parking") == "1"
+    }
+
+    /// Whether it loads a full sync, and has a fence that can park it meanwhile.
+    pub(super) fn loads_sync(&self) -> bool {
+        let is_syncing = self.is_loading() && self.text("master_sync_in_progress") == "1";
+        self.is_parking() || is_syncing && self.text("quorate_parking") == "0"
+    }
+
+    /// Until a full sync has succeeded, the server shows the id and offset of the dropped data.
+    pub(super) fn resync(&self, log: &Log) -> Option<Resync> {
+        let dropped = self.number("master_repl_offset").ok()?;
+        matches!(log, Log::History { offset: None, .. }).then(|| Resync {
+            dropped,
+            is_loading: self.loads_sync(),
+        })
+    }
+
     pub(super) fn role(&self) -> io::Result<Role> {
         if self.text("role") == "master" {
             return Ok(Role::Primary);
         }
         Ok(match self.number("master_port")? {
             0 => Role::Parked,
+            _ if self.is_parking() => Role::Parked,
             port => Role::Following {
                 address: join_address(self.text("master_host"), port),
                 is_linked: self.text("master_link_status") == "up",
@@ -44,9 +69,9 @@ impl Info {
         // A full sync that fails leaves the old id and offset on other data. Only the replica's
         // own offset, which falls to 0 or 1, shows that.
         let applied = self.number("slave_repl_offset").unwrap_or(offset);
-        let is_empty = self.databases().next().is_none();
+        let is_empty = self.loads_sync() || self.databases().next().is_none();
         let source = ["master_replid", "rdb_last_load_keys_loaded"].map(|it| self.text(it).into());
-        let offset = if applied > 1 || applied == offset {
+        let offset = if (applied > 1 || applied == offset) && !self.loads_sync() {
             *vouched = Some(source);
             Some(applied)
         } else {
@@ -81,6 +106,19 @@ impl Info {
             is_exact: *exact == "1",
             is_synced: *synced == "1",
             before,
+        })
+    }
+
+    pub(super) fn shutdown(&self) -> Option<Shutdown> {
+        let words: Vec<_> = self.text("quorate_shutdown").split(' ').collect();
+        let [run, history, filed, offset] = words[..] else {
+            return None;
+        };
+        Some(Shutdown {
+            run: run.into(),
+            history: history.into(),
+            filed: filed.parse().ok()?,
+            offset: offset.parse().ok()?,
         })
     }
 

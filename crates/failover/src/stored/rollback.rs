@@ -1,0 +1,60 @@
+//! Notices a host that was restored from an image of its disk, taken while it was shut down.
+//!
+//! The agent's file, the data and the record of the shutdown then agree with each other. So the
+//! other agents remember each restart that a copy's id has survived, and no restart counts twice.
+
+use quorate_types::{DataId, NodeName};
+use serde::{Deserialize, Serialize};
+
+use super::Stored;
+use crate::status::Status;
+
+/// The last restart through which a copy has kept its id.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restart {
+    data: DataId,
+    /// How many restarts that id has survived.
+    count: u32,
+    /// The process that this one started.
+    run: String,
+}
+
+impl Stored {
+    pub(crate) fn last_restart(&self) -> Option<Restart> {
+        let copy = self.copy.as_ref().filter(|copy| copy.restarts > 0)?;
+        Some(Restart {
+            data: copy.data,
+            count: copy.restarts,
+            run: copy.run.clone(),
+        })
+    }
+
+    /// Remembers a peer's restart, unless it repeats a known one.
+    pub(crate) fn witness(&mut self, peer: &Status) {
+        let (Some(restart), known) = (&peer.restart, self.witnessed.get(&peer.node)) else {
+            return;
+        };
+        if known.is_none_or(|known| known.data != restart.data || known.count < restart.count) {
+            self.witnessed.insert(peer.node.clone(), restart.clone());
+        }
+    }
+
+    /// Whether a peer has seen this node's copy restart from the same shutdown before.
+    pub(crate) fn is_rolled_back(&self, node: &NodeName, peer: &Status) -> bool {
+        let restarts = self.last_restart().zip(peer.witnessed.get(node));
+        restarts.is_some_and(|(own, seen)| {
+            seen.data == own.data && seen.count >= own.count && *seen != own
+        })
+    }
+
+    /// Whether too few peers have had the chance to say that.
+    pub(crate) fn awaits_witnesses(&self) -> bool {
+        self.copy.as_ref().is_some_and(|copy| copy.awaits_witnesses)
+    }
+
+    pub(crate) fn note_witnesses(&mut self) {
+        self.copy
+            .iter_mut()
+            .for_each(|copy| copy.awaits_witnesses = false);
+    }
+}
