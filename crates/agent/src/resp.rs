@@ -78,17 +78,22 @@ pub fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
         .find_map(|it| it.strip_prefix(name)?.strip_prefix(':'))
 }
 
+/// The host, port and state of each replica in a primary's reply to `INFO`.
+pub(crate) fn replica_lines(info: &str) -> impl Iterator<Item = [&str; 3]> {
+    let lines = (0..).map_while(|n: u32| info_field(info, &format!("slave{n}")));
+    lines.filter_map(|line| {
+        let field = |name| line.split(',').find_map(|pair| pair.strip_prefix(name));
+        Some([field("ip=")?, field("port=")?, field("state=")?])
+    })
+}
+
 /// The addresses of the replicas in a primary's reply to `INFO`.
 #[must_use]
 pub fn replicas_in(info: &str) -> Vec<String> {
-    let address = |line: &str| {
-        let (host, rest) = line.strip_prefix("ip=")?.split_once(",port=")?;
-        let address = join_address(host, rest.split(',').next()?);
-        // A tool that only reads the stream has no port.
-        (split_address(&address)?.1 != 0).then_some(address)
-    };
-    let lines = (0..).map_while(|n: u32| info_field(info, &format!("slave{n}")));
-    lines.filter_map(address).collect()
+    let addresses = replica_lines(info).map(|[host, port, _]| join_address(host, port));
+    // A tool that only reads the stream has no port.
+    let has_port = |address: &String| split_address(address).is_some_and(|(_, port)| port != 0);
+    addresses.filter(has_port).collect()
 }
 
 fn invalid(why: impl Into<String>) -> io::Error {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use quorate_types::{DataId, FencingToken, Member, NodeName, ReplicaSet, Time};
 
 use super::Manager;
-use super::tenure::{DRIFT_DIVISOR, Lead, Tenure};
+use super::tenure::{Lead, Tenure, without_drift};
 use crate::driver::{Links, Role};
 use crate::status::{Promise, Status};
 
@@ -61,7 +61,7 @@ impl LinkPromises {
         (names.len() >= needed as usize).then(|| Links {
             names: Vec::from_iter(names),
             needed,
-            lease: duration - duration / DRIFT_DIVISOR,
+            lease: without_drift(duration),
         })
     }
 }

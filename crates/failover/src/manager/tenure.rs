@@ -17,7 +17,12 @@ use super::session::Session;
 use crate::status::Status;
 
 /// A duration on another clock may be shorter by this part: twice the bound on clock rates.
-pub(super) const DRIFT_DIVISOR: u32 = 50;
+const DRIFT_DIVISOR: u32 = 50;
+
+/// How long a promise that was timed by another clock lasts at least.
+pub(super) fn without_drift(duration: Duration) -> Duration {
+    duration - duration / DRIFT_DIVISOR
+}
 
 /// It goes from `Idle` to `Leading` to `Stopping`, and back to `Idle`.
 #[derive(Debug)]
@@ -160,8 +165,7 @@ impl Lead {
     pub(super) fn note_promise(&mut self, asked_at: Time, status: &Status) {
         let promise = status.promise.filter(|promise| promise.token == self.token);
         if let (Some(promise), Some(data)) = (promise, status.data) {
-            let duration = promise.duration();
-            let until = asked_at + (duration - duration / DRIFT_DIVISOR);
+            let until = asked_at + without_drift(promise.duration());
             self.promises.insert(status.node.clone(), (data, until));
         }
         self.links.note(self.token, status);

@@ -4,7 +4,7 @@ use std::io;
 
 use quorate_failover::{Loaded, Log, Resync, Role, Shutdown};
 
-use crate::resp::{info_field, join_address};
+use crate::resp::{info_field, join_address, replica_lines};
 
 pub(super) struct Info(pub(super) String);
 
@@ -139,13 +139,8 @@ impl Info {
 
     /// The replicas that are online, as the fence names them.
     pub(super) fn replicas(&self) -> Vec<String> {
-        let name = |line: &str| {
-            let (_, fields) = line.strip_prefix("slave")?.split_once(':')?;
-            let field = |name| fields.split(',').find_map(|it| it.strip_prefix(name));
-            let name = format!("{}:{}", field("ip=")?, field("port=")?);
-            (field("state=")? == "online").then_some(name)
-        };
-        self.0.lines().filter_map(name).collect()
+        let online = replica_lines(&self.0).filter(|[.., state]| *state == "online");
+        Vec::from_iter(online.map(|[ip, port, _]| format!("{ip}:{port}")))
     }
 
     /// The numbers on which the format of a full sync depends. Valkey calls itself Redis 7.2.
