@@ -70,9 +70,9 @@ struct Identity {
     /// How many restarts its id has survived.
     #[serde(default)]
     restarts: u32,
-    /// Set after one that no agent has watched, until enough peers have seen it.
+    /// After one that no agent has watched: its earlier id, until enough peers have seen it.
     #[serde(default)]
-    awaits_witnesses: bool,
+    claim: Option<DataId>,
     /// Whether it has restarted empty although it had files, as on a volume that is not mounted.
     #[serde(default)]
     lacks_files: bool,

@@ -124,6 +124,7 @@ extern "C" fn on_loading(_: Opaque, _: Event, phase: u64, _: Opaque) {
             true => Markers::of_files(server),
             false => Markers::new(),
         };
+        parking::check_server(server);
         LAST_SHUTDOWN.get_or_init(|| shutdown::last_record(server));
     }
 }
@@ -151,16 +152,18 @@ extern "C" fn on_info(context: Opaque, _: c_int) {
         return;
     };
     let until = links.as_ref().map_or(-1, Links::until);
-    let parking = if parking::is_pending() { c"1" } else { c"0" };
     let fields = [
         (
             c"loaded",
             MARKERS.try_lock().ok().and_then(|it| it.loaded()),
         ),
-        (c"marked", MARKERS.try_lock().ok().and_then(|it| it.last())),
+        (
+            c"marked",
+            MARKERS.try_lock().ok().and_then(|it| it.last(server)),
+        ),
         (c"shutdown", LAST_SHUTDOWN.get().cloned().flatten()),
         (c"linked_until", CString::new(until.to_string()).ok()),
-        (c"parking", Some(parking.into())),
+        (c"parking", parking::state()),
     ];
     // SAFETY: this is the hook's argument.
     unsafe { server.add_info(context, &fields) };

@@ -6,8 +6,8 @@
 
 use std::ffi::CString;
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom};
-use std::path::Path;
+use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
+use std::path::{Path, PathBuf};
 
 use crate::api::Server;
 use crate::{now, seal};
@@ -100,14 +100,18 @@ impl Markers {
     }
 
     /// The last marker, for `INFO`. None is added while writes are paused, as during a shutdown.
-    pub(crate) fn last(&self) -> Option<CString> {
-        CString::new(self.last.as_ref()?.text()).ok()
+    pub(crate) fn last(&self, server: &Server) -> Option<CString> {
+        CString::new(self.last.as_ref().filter(|_| server.appends())?.text()).ok()
     }
 
     /// The history of the data, how far its append-only file has got, and its offset in the stream.
-    /// `None` if the file's markers are of an earlier history.
+    /// `None` if the file's markers are of an earlier history, or somebody has replaced the file.
     pub(crate) fn ends(&self, server: &Server) -> Option<(String, u64, u64)> {
         let (filed, (history, offset)) = (last_in_files(server)?, server.position()?);
+        let last = self.last.as_ref()?;
+        if filed.history != last.history || filed.offset < last.offset {
+            return None;
+        }
         match filed.history == history {
             true => Some((history, filed.offset, offset)),
             false => (self.is_loaded).then_some((filed.history, filed.offset, filed.offset)),
@@ -127,7 +131,11 @@ impl Markers {
     pub(crate) fn next(&mut self, server: &Server, has_commands: &mut bool) -> Option<CString> {
         let takes_writes = server.is_primary() && seal::is_open() || server.is_linked();
         self.is_loaded &= !takes_writes;
-        if !server.appends() || server.is_paused() {
+        if !server.appends() {
+            self.disown_file(server);
+            return None;
+        }
+        if server.is_paused() {
             return None;
         }
         let now = now();
@@ -141,6 +149,17 @@ impl Markers {
             return None;
         }
         CString::new(format!("{PREFIX}{}", self.last.as_ref()?.text())).ok()
+    }
+
+    /// The file of a primary that stops appending would still claim to have all its writes. So it
+    /// gets one more marker, before any later write is sent anywhere.
+    fn disown_file(&mut self, server: &Server) -> Option<()> {
+        let last = (self.last.as_mut()).filter(|last| last.is_synced && server.is_primary())?;
+        last.is_synced = false;
+        let (text, newest) = (format!("{PREFIX}{}", last.text()), files(server)?.pop()?);
+        let command = format!("*2\r\n$4\r\nPING\r\n${}\r\n{text}\r\n", text.len());
+        let mut file = File::options().append(true).open(newest).ok()?;
+        file.write_all(command.as_bytes()).ok()
     }
 
     fn update(&mut self, server: &Server, takes_writes: bool, now: i64) {
@@ -169,16 +188,24 @@ impl Markers {
     }
 }
 
-/// The last marker in the manifest's files, moved on by the commands that follow it.
-fn last_in_files(server: &Server) -> Option<Marker> {
+/// The manifest's files with commands, the oldest first.
+fn files(server: &Server) -> Option<Vec<PathBuf>> {
     let [directory, name] = [c"appenddirname", c"appendfilename"].map(|it| server.setting(it));
     let directory = Path::new(directory.as_deref().unwrap_or("appendonlydir"));
     let name = name.as_deref().unwrap_or("appendonly.aof");
     let manifest = std::fs::read_to_string(directory.join(format!("{name}.manifest"))).ok()?;
-    let (needle, mut bytes) = (format!("\r\n{PREFIX}"), Vec::new());
-    for line in manifest.lines().rev().filter(|it| it.contains(" type i")) {
+    let path = |line: &str| {
         let (name, _) = line.strip_prefix("file ")?.rsplit_once(" seq ")?;
-        let path = directory.join(name.trim_matches('"'));
+        Some(directory.join(name.trim_matches('"')))
+    };
+    let lines = manifest.lines().filter(|line| line.contains(" type i"));
+    lines.map(path).collect()
+}
+
+/// The last marker in the files, moved on by the commands that follow it.
+fn last_in_files(server: &Server) -> Option<Marker> {
+    let (needle, mut bytes) = (format!("\r\n{PREFIX}"), Vec::new());
+    for path in files(server)?.into_iter().rev() {
         bytes = [end_of(&path, WINDOW_BYTES - bytes.len())?, bytes].concat();
         let mut windows = bytes.windows(needle.len());
         if let Some(at) = windows.rposition(|it| it == needle.as_bytes()) {

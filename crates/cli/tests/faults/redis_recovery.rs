@@ -272,12 +272,16 @@ fn primary_with_synced_files_leads_again_after_a_shutdown_while_a_host_is_off() 
 fn shut_down(set: &mut Set) {
     (0..3).for_each(|n| set.nodes[n].agent = None);
     for n in 0..3 {
-        set.redis(n, &["shutdown"]);
-        eventually("it has stopped", || {
-            set.redis(n, &["ping"]).is_empty().then_some(())
-        });
-        set.nodes[n].redis = None;
+        shut_down_redis(set, n);
     }
+}
+
+fn shut_down_redis(set: &mut Set, n: usize) {
+    set.redis(n, &["shutdown"]);
+    eventually("it has stopped", || {
+        set.redis(n, &["ping"]).is_empty().then_some(())
+    });
+    set.nodes[n].redis = None;
 }
 
 #[test]
@@ -344,4 +348,65 @@ fn set_comes_back_from_a_power_cut_before_its_old_sessions_expire() {
     cut_power(&mut set);
     start_all(&mut set);
     assert_eq!(set.redis(set.wait_well(), &["incr", "first"]), "2");
+}
+
+#[test]
+fn last_host_of_a_site_that_was_shut_down_goes_on_when_the_loss_is_accepted() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with("appendonly yes\n", "");
+    await_files(&set, 1);
+    shut_down(&mut set);
+    set.start_redis(1);
+    set.spawn_agent(1);
+    eventually("writes are back", || {
+        set.cluster.run(&["accept-loss", "db", "--yes"]);
+        (set.redis(1, &["incr", "first"]) == "2").then_some(())
+    });
+}
+
+#[test]
+fn file_that_stopped_growing_before_a_restart_does_not_win() {
+    let cases = [
+        ("redis-cli -p $PORT config set appendonly no", false),
+        ("redis-cli -p $PORT config set appendonly no", true),
+        (
+            "cp -r appendonlydir old; rm -r appendonlydir; mv old appendonlydir",
+            true,
+        ),
+    ];
+    for (script, is_orderly) in cases.into_iter().filter(|_| has_redis()) {
+        let mut set = Set::started_with(SYNCED, "");
+        set.nodes[2].agent = None;
+        in_home(&set, 0, &format!("PORT={}; {script}", set.nodes[0].port));
+        set.write(0, "last");
+        if is_orderly {
+            shut_down_redis(&mut set, 0);
+        }
+        set.start_redis(0);
+        eventually("two have answered, and nobody is elected", || {
+            let why = set.cluster.run(&["why", "db/0000"]).ok();
+            (why.matches("it answered the poll").count() == 2).then_some(())
+        });
+        set.spawn_agent(2);
+        assert_eq!(set.redis(set.wait_well(), &["get", "last"]), "1");
+    }
+}
+
+#[test]
+fn restore_ends_also_if_the_backup_is_the_current_data() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with("save 3600 1\n", "");
+    let mut command = set.cluster.quorate(&["redis", "restore", "db", "n0"]);
+    let command = command.stdin(Stdio::null()).stderr(Stdio::piped());
+    let mut restore = command.spawn().unwrap();
+    let mut notes = BufReader::new(restore.stderr.take().unwrap()).lines();
+    assert!(notes.next().unwrap().unwrap().contains("put the backup"));
+    shut_down_redis(&mut set, 0);
+    set.start_redis(0);
+    assert_eq!(set.wait_well(), 0);
+    assert!(restore.wait().unwrap().success());
 }

@@ -147,7 +147,7 @@ impl Database {
         }
         let has_restarted = stored.is_new_run(observation);
         if has_restarted {
-            stored.keep_vote(observation, self.reached);
+            stored.keep_vote(observation, self.reached, new_id);
         }
         stored.observe(observation, || new_id);
         self.reached = (stored.exact_position(&observation.log)).map(|at| DataPosition {

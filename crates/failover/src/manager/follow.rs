@@ -275,11 +275,10 @@ impl Manager {
         // The servers take an answer only for the copy that stands.
         let assignment = self.session.assignment();
         let stands = assignment.is_some_and(|assignment| assignment.standing == Some(data));
-        let is_due = now >= free_at + self.answer_delay(now, position);
-        if !stands || !is_due || self.stored.awaits_witnesses() {
+        if !stands || now < free_at + self.answer_delay(now, position) {
             return;
         }
-        let tenure = self.session.end_poll(token).expect("it is open").tenure;
+        let tenure = self.session.answer_poll();
         (self.stored.promise, self.promised_until) = (None, Time::ZERO);
         self.stored.link_promise = None;
         // After a restore, the poll needs the other answers too.

@@ -13,6 +13,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Session {
     assignment: Option<Assignment>,
     poll: Option<Poll>,
+    /// The last poll that this node has answered.
+    answered: Option<Poll>,
     /// The token of the last poll, answered or not.
     polled: FencingToken,
     /// When the servers were last heard.
@@ -125,9 +127,24 @@ impl Session {
         self.poll.as_mut().expect("a poll is open").phase = phase;
     }
 
-    /// Ends the open poll, unless its token is higher.
-    pub(super) fn end_poll(&mut self, token: FencingToken) -> Option<Poll> {
-        self.poll.take_if(|poll| poll.token <= token)
+    /// Ends the open poll, and returns its tenure.
+    pub(super) fn answer_poll(&mut self) -> TenureId {
+        let poll = self.poll.take().expect("a poll is open");
+        self.answered.insert(poll).tenure.clone()
+    }
+
+    /// Has a poll answered again, since the copy's id has changed. One below `token` is over.
+    pub(super) fn reopen_poll(&mut self, token: FencingToken) {
+        if let Some(poll) = self.answered.take().filter(|poll| poll.token >= token) {
+            let phase = PollPhase::Waiting;
+            self.poll.get_or_insert(Poll { phase, ..poll });
+        }
+    }
+
+    /// Forgets the polls up to a tenure that has begun.
+    pub(super) fn end_poll(&mut self, token: FencingToken) {
+        self.poll.take_if(|poll| poll.token <= token);
+        self.answered.take_if(|poll| poll.token <= token);
     }
 
     /// The token of the last poll, or zero if an answer might not reach the servers.

@@ -1,6 +1,6 @@
 //! Whether this copy stands for election, and with which priority.
 
-use quorate_types::{ContenderSpec, ReplicaReport, ReplicaRole, Time};
+use quorate_types::{ContenderSpec, FencingToken, ReplicaReport, ReplicaRole, Time};
 
 use super::{Manager, Output};
 use crate::driver::{Log, Observation, Role};
@@ -62,22 +62,29 @@ impl Manager {
         }
     }
 
-    /// Gives up the vote of a copy that was restored together with its agent's file. That is ruled
-    /// out once enough members to make up a poll have been heard.
+    /// Takes the vote from a copy that was restored together with its agent's file. Any other that
+    /// was shut down in order gets it back, once enough members to make up a poll have been heard.
     pub(super) fn check_rollback(&mut self, now: Time) {
-        let (node, id) = (&self.settings.node, self.new_data_id(now));
+        let (node, before) = (&self.settings.node, self.stored.data());
         let objects = |peer: &Status| self.stored.is_rolled_back(node, peer);
         if let Some(seen) = self.database.last()
             && self.peers.all().any(objects)
         {
-            self.stored.replace_copy(seen, id);
-            self.session.report_soon(now);
+            self.stored.replace_copy(seen, self.new_data_id(now));
         }
-        if let Some(set) = self.session.set() {
+        if let Some((claim, set)) = self.stored.claim().zip(self.session.set()) {
             let is_member = |peer: &&Status| set.member_on(&peer.node).is_some();
-            if self.peers.all().filter(is_member).count() + 1 >= set.answers_needed() {
-                self.stored.note_witnesses();
+            let is_witnessed =
+                self.peers.all().filter(is_member).count() + 1 >= set.answers_needed();
+            let is_valid = set.member_on(node).is_some_and(|own| own.data == claim);
+            if is_witnessed || !is_valid {
+                self.stored.settle_claim(is_valid);
             }
+        }
+        if self.stored.data() != before {
+            self.session.report_soon(now);
+            self.session
+                .reopen_poll(self.stored.fence.max(FencingToken(self.stored.led.0 + 1)));
         }
     }
 

@@ -1,6 +1,6 @@
 //! What a copy is worth after its database has restarted (docs/internals/failover.md#recovery).
 
-use quorate_types::{DataPosition, FencingToken};
+use quorate_types::{DataId, DataPosition, FencingToken};
 
 use super::{Identity, Stored};
 use crate::driver::{Loaded, Log, Observation};
@@ -47,19 +47,28 @@ impl Stored {
 
     /// Lets a restarted copy keep its id if it has provably lost nothing. Call it before
     /// [`observe`](Self::observe). `watched` is where this agent last saw the earlier process.
-    pub(crate) fn keep_vote(&mut self, seen: &Observation, watched: Option<DataPosition>) {
+    /// Without that, the copy has `new_id` until [witnesses](super::rollback) agree.
+    pub(crate) fn keep_vote(
+        &mut self,
+        seen: &Observation,
+        watched: Option<DataPosition>,
+        new_id: DataId,
+    ) {
         let Some(earlier) = self.copy.clone() else {
             return;
         };
-        self.copy = Some(Identity::of(seen, earlier.data));
+        self.copy = Some(Identity::of(seen, new_id));
         let end = self.end_at_shutdown(seen, &earlier.run);
-        match end.or_else(|| self.end_of_synced_primary(&seen.log, watched?)) {
-            Some(end) => self.copy.iter_mut().for_each(|copy| {
-                copy.complete_at = earlier.complete_at.max(Some(end));
-                copy.restarts = earlier.restarts.saturating_add(1);
-                copy.awaits_witnesses = earlier.awaits_witnesses || watched.is_none();
-            }),
-            None => self.copy = Some(earlier),
+        let Some(end) = end.or_else(|| self.end_of_synced_primary(&seen.log, watched?)) else {
+            self.copy = Some(earlier);
+            return;
+        };
+        let copy = self.copy.as_mut().expect("it was made above");
+        copy.complete_at = earlier.complete_at.max(Some(end));
+        copy.restarts = earlier.restarts.saturating_add(1);
+        copy.claim = earlier.claim.or(Some(earlier.data));
+        if watched.is_some() && earlier.claim.is_none() {
+            self.settle_claim(true);
         }
     }
 
@@ -94,7 +103,7 @@ impl Stored {
 
 #[cfg(test)]
 mod tests {
-    use quorate_types::{DataId, ShardId};
+    use quorate_types::ShardId;
 
     use super::super::tests::seen;
     use super::*;
@@ -158,7 +167,7 @@ mod tests {
             (None, 1, false),
         ] {
             let ([mut stored, _], seen) = (pair(), restarted(file));
-            stored.keep_vote(&seen, Some(at(50)));
+            stored.keep_vote(&seen, Some(at(50)), DataId(9));
             stored.observe(&seen, || DataId(9));
             assert_eq!(stored.data() == Some(DataId(1)), is_kept, "{seen:?}");
             assert_eq!(stored.position(&seen.log), Some(at(rank)));
@@ -183,9 +192,10 @@ mod tests {
                 filed: 50,
                 offset: 60,
             });
-            stored.keep_vote(&seen, None);
+            stored.keep_vote(&seen, None, DataId(9));
             stored.observe(&seen, || DataId(9));
-            assert_eq!(stored.data() == Some(DataId(2)), is_kept, "{seen:?}");
+            assert_eq!(stored.data(), Some(DataId(9)));
+            assert_eq!(stored.claim() == Some(DataId(2)), is_kept, "{seen:?}");
             assert_eq!(stored.position(&seen.log), Some(at(rank)));
         }
     }
@@ -193,7 +203,7 @@ mod tests {
     #[test]
     fn a_copy_that_kept_its_vote_has_no_position_once_its_data_is_flushed() {
         let ([mut stored, _], seen) = (pair(), restarted(file("b", 50, true, true)));
-        stored.keep_vote(&seen, Some(at(50)));
+        stored.keep_vote(&seen, Some(at(50)), DataId(9));
         stored.observe(&seen, || DataId(9));
         assert_eq!(stored.position(&restarted(None).log), None);
     }

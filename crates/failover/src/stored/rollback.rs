@@ -23,7 +23,7 @@ impl Stored {
     pub(crate) fn last_restart(&self) -> Option<Restart> {
         let copy = self.copy.as_ref().filter(|copy| copy.restarts > 0)?;
         Some(Restart {
-            data: copy.data,
+            data: copy.claim.unwrap_or(copy.data),
             count: copy.restarts,
             run: copy.run.clone(),
         })
@@ -47,14 +47,18 @@ impl Stored {
         })
     }
 
-    /// Whether too few peers have had the chance to say that.
-    pub(crate) fn awaits_witnesses(&self) -> bool {
-        self.copy.as_ref().is_some_and(|copy| copy.awaits_witnesses)
+    /// The id that this copy gets back once peers have had the chance to say that.
+    pub(crate) fn claim(&self) -> Option<DataId> {
+        self.copy.as_ref()?.claim
     }
 
-    pub(crate) fn note_witnesses(&mut self) {
-        self.copy
-            .iter_mut()
-            .for_each(|copy| copy.awaits_witnesses = false);
+    pub(crate) fn settle_claim(&mut self, is_granted: bool) {
+        let Some(copy) = &mut self.copy else {
+            return;
+        };
+        match copy.claim.take().filter(|_| is_granted) {
+            Some(data) => copy.data = data,
+            None => copy.restarts = 0,
+        }
     }
 }

@@ -3,7 +3,7 @@
 //! A label makes all other agents park their instances and close their sessions. The chosen one is
 //! then the only survivor, and `accept-loss` elects it, with the approvals that this needs.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
 use quorate_agent::database::WINNER_LABEL;
@@ -74,7 +74,7 @@ impl WinnerArgs {
         let choice = Choice::new(self, context).await?;
         let (name, node) = (&choice.set.name, &choice.node);
         let group = choice.set.group(&choice.client).await?;
-        let before = choice.check_reachable(&group).await?.data;
+        let before = process_of(&choice.check_reachable(&group).await?);
         let what = format!(
             "park the other instances of `{name}`, and replace all its data by a backup on {node}"
         );
@@ -88,6 +88,18 @@ impl WinnerArgs {
         choice.await_backup(before).await?;
         choice.finish().await
     }
+}
+
+/// Changes when a database restarts. A Redis that has lost nothing keeps the id of its copy.
+#[derive(Clone, PartialEq)]
+enum Process {
+    Run(String),
+    /// With the driver `exec`.
+    Copy(Option<DataId>),
+}
+
+fn process_of(status: &Status) -> Process {
+    (status.server_id.clone()).map_or(Process::Copy(status.data), Process::Run)
 }
 
 impl<'a> Choice<'a> {
@@ -207,15 +219,16 @@ impl<'a> Choice<'a> {
         Ok(true)
     }
 
-    async fn await_backup(&self, before: Option<DataId>) -> anyhow::Result<()> {
-        let noted = Cell::new(before);
+    async fn await_backup(&self, before: Process) -> anyhow::Result<()> {
+        let noted = RefCell::new(before.clone());
         let no_backup = async |group: GroupDetail| {
             let status = self.status(&group).await.ok();
-            if let Some(new) = status.filter(|it| it.position.is_some() && it.data != before) {
+            if let Some(new) = status.filter(|it| it.position.is_some() && process_of(it) != before)
+            {
                 if new.position > Some(DataPosition::default()) {
                     return Ok(None);
                 }
-                if noted.replace(new.data) != new.data {
+                if noted.replace(process_of(&new)) != process_of(&new) {
                     output::note(format!(
                         "{} has restarted empty, so it has not found the backup; stop it, and try again",
                         self.node
