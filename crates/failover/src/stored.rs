@@ -5,7 +5,6 @@ mod rollback;
 mod tail;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use quorate_types::{
     DataId, DataPosition, FencingToken, NodeName, Revision, SessionKey, ShardId, TailRange,
@@ -97,7 +96,6 @@ impl Identity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastSession {
     pub(crate) key: SessionKey,
-    pub(crate) ttl: Duration,
     pub(crate) host: Host,
     /// The database's address.
     pub(crate) database: String,

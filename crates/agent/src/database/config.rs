@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::resp::{Login, TlsFiles, split_address};
 const DEFAULT_TTL: Duration = Duration::from_secs(2);
 const DEFAULT_BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
-const DEFAULT_TAIL_LIMIT_MIB: u32 = 4_096;
+const DEFAULT_TAIL_LIMIT_MIN: u64 = 4 << 30;
 const TIME_MIN: Duration = Duration::from_millis(500);
 const TIME_MAX: Duration = Duration::from_secs(600);
 
@@ -165,12 +165,15 @@ impl DatabaseConfig {
         shown.collect()
     }
 
-    pub(crate) fn tail_limit_bytes(&self) -> u64 {
-        u64::from(self.tail_limit_mib.unwrap_or(DEFAULT_TAIL_LIMIT_MIB)) << 20
+    /// The default grows with the disk, since a snapshot that does not fit keeps its copy parked.
+    pub(crate) fn tail_limit_bytes(&self, directory: &Path) -> u64 {
+        let disk = (directory.ancestors()).find_map(|path| rustix::fs::statvfs(path).ok());
+        let half = disk.map_or(0, |disk| disk.f_blocks * disk.f_frsize / 2);
+        (self.tail_limit_mib).map_or(half.max(DEFAULT_TAIL_LIMIT_MIN), |mib| u64::from(mib) << 20)
     }
 
     pub(crate) fn saves_tails(&self) -> bool {
-        self.tail_limit_bytes() > 0 && self.exec.as_ref().is_none_or(|it| it.read_tail.is_some())
+        self.tail_limit_mib != Some(0) && self.exec.as_ref().is_none_or(|it| it.read_tail.is_some())
     }
 
     /// Returns the database's address.

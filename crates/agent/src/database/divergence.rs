@@ -99,7 +99,7 @@ impl Saver {
         let tails = Arc::new(Tails::open(
             directory,
             node.clone(),
-            config.tail_limit_bytes(),
+            config.tail_limit_bytes(directory),
         )?);
         let saver = Self {
             config: config.clone(),

@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, UdpSocket};
 
-use quorate_client::Time;
 use quorate_failover::Host;
 
 use super::state_file::StateFile;
@@ -16,8 +15,6 @@ pub(super) fn this_host(state: &StateFile, announced: &str) -> Host {
     Host {
         lock_id: boot.map(|(boot, (device, inode))| format!("{} {device} {inode}", boot.trim())),
         address: own_ip(announced).filter(|ip| !ip.is_loopback()),
-        // The agent's clock counts from there.
-        booted_at: Time::ZERO,
     }
 }
 

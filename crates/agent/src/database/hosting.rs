@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_client::api::GroupDetail;
 use quorate_client::{
     ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
-    SessionKey, SessionOptions, Time, boot_time,
+    SessionKey, SessionOptions, boot_time,
 };
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -36,35 +36,26 @@ pub(super) struct Hosting {
 }
 
 impl Hosting {
-    /// Closes the `abandoned` session once its time has come, unless that expires earlier.
+    /// Closes the `abandoned` session first.
     pub(super) fn start(
         client: Client,
         options: SessionOptions,
         set: GroupName,
-        mut abandoned: Option<(SessionKey, Time)>,
+        abandoned: Option<SessionKey>,
     ) -> Self {
         let (to_runner, inputs) = mpsc::unbounded_channel();
         let (reports, to_send) = mpsc::unbounded_channel();
         let (close, closed) = oneshot::channel();
-        let due = abandoned.take_if(|(_, at)| *at <= boot_time());
         let task = tokio::spawn(async move {
             let mut opened = None;
             let hosted = async {
-                if let Some((session, _)) = due {
+                if let Some(session) = abandoned {
                     close_abandoned(&client, session).await;
                 }
                 host(&client, &options, &set, &mut opened, to_send, to_runner).await;
             };
-            let closed_later = async {
-                if let Some((session, at)) = abandoned {
-                    sleep(at.since(boot_time())).await;
-                    close_abandoned(&client, session).await;
-                }
-                std::future::pending::<()>().await;
-            };
             tokio::select! {
                 () = hosted => {}
-                () = closed_later => {}
                 Ok(()) = closed => {}
             }
             if let Some(session) = opened {

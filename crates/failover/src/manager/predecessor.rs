@@ -19,19 +19,13 @@ pub struct Host {
     pub lock_id: Option<String>,
     /// The address that the agent announces, if it is one of this host's, and not loopback.
     pub address: Option<IpAddr>,
-    /// When the host was started.
-    pub booted_at: Time,
 }
 
-impl LastSession {
-    /// From when its agent certainly has no lease any more, as seen from this host.
-    fn leaseless_at(&self, host: &Host) -> Option<Time> {
-        if host.lock_id.is_some() && host.lock_id == self.host.lock_id {
-            return Some(Time::ZERO);
-        }
-        // A machine that had this address had lost the network before this one started.
-        let has_address = host.address.is_some() && host.address == self.host.address;
-        has_address.then(|| host.booted_at + self.ttl)
+impl Host {
+    /// Whether an agent that ran on `earlier` is gone. Two machines cannot use one address.
+    fn replaces(&self, earlier: &Self) -> bool {
+        self.lock_id.is_some() && self.lock_id == earlier.lock_id
+            || self.address.is_some() && self.address == earlier.address
     }
 }
 
@@ -40,16 +34,15 @@ impl Manager {
     pub fn on_opened(&mut self, key: SessionKey) {
         self.stored.last_session = self.database_address().map(|database| LastSession {
             key,
-            ttl: self.settings.ttl,
             host: self.settings.host.clone(),
             database: database.clone(),
         });
         self.predecessor = None;
     }
 
-    /// A session whose tenure takes no writes any more, and from when it may be closed.
+    /// The session to close before one is opened. Its tenure takes no writes any more.
     #[must_use]
-    pub fn abandoned_session(&self) -> Option<(SessionKey, Time)> {
+    pub fn abandoned_session(&self) -> Option<SessionKey> {
         self.dead_predecessor()
             .filter(|_| !self.parks_for_predecessor())
     }
@@ -59,10 +52,10 @@ impl Manager {
         self.server_id().and(Some(&self.database.last()?.address))
     }
 
-    fn dead_predecessor(&self) -> Option<(SessionKey, Time)> {
+    fn dead_predecessor(&self) -> Option<SessionKey> {
         let is_of_database = |last: &&LastSession| Some(&last.database) == self.database_address();
         let last = self.predecessor.as_ref().filter(is_of_database)?;
-        Some((last.key, last.leaseless_at(&self.settings.host)?))
+        self.settings.host.replaces(&last.host).then_some(last.key)
     }
 
     pub(super) fn parks_for_predecessor(&self) -> bool {
@@ -79,10 +72,6 @@ impl Manager {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use quorate_types::{Revision, SessionId};
-
     use super::*;
 
     #[test]
@@ -90,34 +79,15 @@ mod tests {
         let host = |lock_id: Option<&str>, address: Option<u8>| Host {
             lock_id: lock_id.map(String::from),
             address: address.map(|last| IpAddr::from([10, 0, 0, last])),
-            booted_at: Time(7),
         };
-        let ttl = Duration::from_secs(2);
-        for (earlier, own, expected) in [
-            (
-                host(Some("a"), None),
-                host(Some("a"), None),
-                Some(Time::ZERO),
-            ),
-            (
-                host(Some("a"), Some(1)),
-                host(Some("b"), Some(1)),
-                Some(Time(7) + ttl),
-            ),
-            (host(Some("a"), Some(1)), host(Some("b"), Some(2)), None),
-            (host(Some("a"), Some(1)), host(Some("b"), None), None),
-            (host(None, None), host(None, None), None),
+        for (earlier, own, is_gone) in [
+            (host(Some("a"), None), host(Some("a"), None), true),
+            (host(Some("a"), Some(1)), host(Some("b"), Some(1)), true),
+            (host(Some("a"), Some(1)), host(Some("b"), Some(2)), false),
+            (host(Some("a"), Some(1)), host(Some("b"), None), false),
+            (host(None, None), host(None, None), false),
         ] {
-            let last = LastSession {
-                key: SessionKey {
-                    id: SessionId(1),
-                    created: Revision(1),
-                },
-                ttl,
-                host: earlier,
-                database: String::new(),
-            };
-            assert_eq!(last.leaseless_at(&own), expected);
+            assert_eq!(own.replaces(&earlier), is_gone, "{own:?} {earlier:?}");
         }
     }
 }

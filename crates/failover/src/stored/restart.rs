@@ -5,8 +5,8 @@ use quorate_types::{DataId, DataPosition, FencingToken};
 use super::{Identity, Stored};
 use crate::driver::{Loaded, Log, Observation};
 
-/// The stream has bytes that no file has, such as those of `WAIT`. So a primary that is known to have
-/// all writes ranks this much above its offset.
+/// The stream has bytes that no file has, such as those of `WAIT`. So a file that ends
+/// between markers, or has all writes of a primary, may reach this much beyond its offset.
 const UNFILED_BYTES_MAX: u64 = 1 << 20;
 
 impl Stored {
@@ -26,10 +26,13 @@ impl Stored {
         Some((position.max(alone.unwrap_or_default()), loaded))
     }
 
-    /// The position of a restarted copy, if its file certainly has nothing beyond that.
+    /// A position beyond which a restarted copy has nothing.
     pub(super) fn loaded_end(&self, log: &Log) -> Option<DataPosition> {
-        let (position, loaded) = self.loaded(log)?;
-        loaded.is_exact.then_some(position)
+        let (mut end, loaded) = self.loaded(log)?;
+        if !loaded.is_exact {
+            end.offset = end.offset.saturating_add(UNFILED_BYTES_MAX);
+        }
+        Some(end)
     }
 
     /// A position up to which a restarted copy has all writes.
@@ -215,6 +218,11 @@ mod tests {
             (exact(60), exact(60), false),
             (exact(60), exact(61), true),
             (exact(60), file("b", 55, false, false), true),
+            (
+                exact(55 + UNFILED_BYTES_MAX),
+                file("b", 55, false, false),
+                false,
+            ),
             (exact(60), None, true),
             (None, exact(55), true),
         ] {

@@ -60,7 +60,6 @@ impl World {
             host: Host {
                 lock_id: Some(host.booted_ms.to_string()),
                 address: Some([10, 0, 0, at as u8].into()),
-                booted_at: host.time(host.booted_ms),
             },
             interval: Duration::from_millis(30),
             seed: life,
@@ -366,8 +365,7 @@ impl World {
         let Some(session) = &mut agent.session else {
             let is_free = (state.node(&host.name)).is_none_or(|node| node.session.is_none());
             let abandoned = agent.manager.abandoned_session();
-            let abandoned =
-                abandoned.filter(|(key, from)| *from <= now && state.session(key.id).is_some());
+            let abandoned = abandoned.filter(|key| state.session(key.id).is_some());
             if is_due {
                 agent.asked_ms = now_ms;
                 self.cluster.read(client);
@@ -375,7 +373,7 @@ impl World {
             if !agent.manager.wants_session(now) || !self.cluster.is_idle(client) {
                 return;
             }
-            if let Some((session, _)) = abandoned {
+            if let Some(session) = abandoned {
                 self.cluster
                     .propose(client, Command::CloseSession { session });
                 self.count("sessions closed by a restarted agent");
