@@ -45,6 +45,8 @@ pub(crate) struct Context {
     port_login: Login,
     /// Why this host's profile, which would name the servers, cannot be used.
     profile_error: Option<String>,
+    /// Whether the servers are those of `quorate redis run`.
+    pub(crate) is_on_host: bool,
 }
 
 impl Context {
@@ -54,6 +56,7 @@ impl Context {
             global,
             port_login: Login::default(),
             profile_error: None,
+            is_on_host: false,
         }
     }
 
@@ -83,6 +86,7 @@ impl Context {
             endpoints: profile.endpoints.clone(),
             port_login: profile.sentinel.clone().try_into()?,
             profile_error: None,
+            is_on_host: true,
         })
     }
 

@@ -26,6 +26,9 @@ const HOSTS: std::ops::RangeInclusive<usize> = 3..=7;
 #[serde(deny_unknown_fields)]
 pub(crate) struct HostsFile {
     pub(crate) hosts: Vec<String>,
+    /// Those of the hosts that only run a server.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) without_redis: Vec<String>,
     pub(crate) client_port: u16,
     pub(crate) peer_port: u16,
     pub(crate) authority_key: String,
@@ -103,6 +106,14 @@ impl HostsFile {
         if BTreeSet::from_iter(&self.hosts).len() < count {
             return Err("a host is listed twice".into());
         }
+        if let Some(host) = (self.without_redis.iter()).find(|host| !self.hosts.contains(host)) {
+            return Err(format!(
+                "`{host}` is to run without Redis, but is none of the hosts"
+            ));
+        }
+        if self.redis_hosts().count() < 2 {
+            return Err("at least two hosts need a Redis".into());
+        }
         if self.databases.is_empty() {
             return Err("`databases` names no set".into());
         }
@@ -164,6 +175,10 @@ impl HostsFile {
         format!("https://{}", self.client_address(host))
     }
 
+    pub(crate) fn redis_hosts(&self) -> impl Iterator<Item = &String> {
+        (self.hosts.iter()).filter(|host| !self.without_redis.contains(host))
+    }
+
     pub(crate) fn others<'a>(&'a self, own: &'a str) -> impl Iterator<Item = &'a String> {
         self.hosts.iter().filter(move |host| *host != own)
     }
@@ -204,7 +219,8 @@ impl HostsFile {
 
     pub(super) fn sentinel_table(&self, host: &str, directory: &StateDir) -> Table {
         let port = port_in(Some(&self.sentinel)).expect("`check` has checked it");
-        let others = self.others(host).map(|other| join_address(other, port));
+        let others = self.redis_hosts().filter(|other| *other != host);
+        let others = others.map(|other| join_address(other, port));
         let mut table = Table::from_iter([
             ("listen".into(), listen_address(host, port).into()),
             ("announce".into(), join_address(host, port).into()),

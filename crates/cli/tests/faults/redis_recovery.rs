@@ -410,3 +410,32 @@ fn restore_ends_also_if_the_backup_is_the_current_data() {
     assert_eq!(set.wait_well(), 0);
     assert!(restore.wait().unwrap().success());
 }
+
+#[test]
+fn backup_is_restored_on_an_instance_that_was_stopped_before() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started(3);
+    set.redis(0, &["save"]);
+    set.write(0, "mistake");
+    set.nodes[1].redis = None;
+    in_home(&set, 0, "cp dump.rdb ../n1");
+    eventually("status gives its agent's reason", || {
+        set.run(&["status", "db"])
+            .out
+            .contains("refused")
+            .then_some(())
+    });
+    let words = ["redis", "--timeout", "30s", "restore", "db", "n1"];
+    set.run(&words[3..]).hints("--stopped n1");
+    let mut command = set.cluster.quorate(&words);
+    let command = command.arg("--stopped=n1").stderr(Stdio::piped());
+    let mut restore = command.stdin(Stdio::null()).spawn().unwrap();
+    let mut notes = BufReader::new(restore.stderr.take().unwrap()).lines();
+    assert!(notes.next().unwrap().unwrap().contains("put the backup"));
+    set.start_redis(1);
+    assert!(restore.wait().unwrap().success());
+    assert_eq!(set.wait_well(), 1);
+    (0..3).for_each(|n| assert_eq!(set.redis(n, &["keys", "*"]), "first"));
+}

@@ -456,3 +456,48 @@ fn mistakes_are_refused_with_the_way_out() {
     // A second directory must not take the running host's place in the cluster.
     assert_ne!(site.run(1, &again).code, 0);
 }
+
+#[test]
+fn two_instances_fail_over_with_a_third_host_that_sentinel_ran_alone_on() {
+    if !has_redis() {
+        return;
+    }
+    let mut site = Site::without_file();
+    let (redis, sentinel) = (site.redis_port, site.sentinel_port);
+    let path = site.directory.path().join("sentinel.conf");
+    let [first, second, third] = HOSTS;
+    // Only one of the instances may have an address of this machine.
+    let text = format!(
+        "bind {first}\nport {sentinel}\nrequirepass {PASSWORD:?}\n\
+         sentinel monitor cache {first} {redis} 2\nsentinel auth-pass cache {PASSWORD:?}\n\
+         sentinel down-after-milliseconds cache 2000\n\
+         sentinel known-replica cache 203.0.113.77 {redis}\n\
+         sentinel known-sentinel cache 203.0.113.77 {sentinel} a\n\
+         sentinel known-sentinel cache {third} {sentinel} b\n"
+    );
+    std::fs::write(&path, text).unwrap();
+    let said = site.init(&["--from-sentinel", path.to_str().unwrap()]);
+    assert!(
+        said.err.contains(&format!("no Redis on {third}")),
+        "{said:?}"
+    );
+    let text = std::fs::read_to_string(site.file()).unwrap();
+    std::fs::write(site.file(), text.replace("203.0.113.77", second)).unwrap();
+    (0..2).for_each(|n| site.start_host(n));
+    site.start_manager(2);
+    // It has no Sentinel port to ask.
+    let mut voter = site.managers[2].take().unwrap();
+    let lost = site.wait_well();
+    site.write("a");
+    site.cut_power(lost);
+    let primary = site.wait_primary();
+    assert_eq!(site.ask(primary, redis, "incr a"), "2");
+    site.start_host(lost);
+    site.wait_well();
+    voter.signal(Signal::TERM);
+    assert_eq!(voter.wait(), 0);
+    eventually("status names the missing host", || {
+        let status = site.run(0, &["redis", "status", "cache"]);
+        (status.code == 1 && status.out.contains(&format!("member remove {third}"))).then_some(())
+    });
+}

@@ -11,7 +11,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_agent::Config;
-use quorate_agent::resp::{Connection, Login, info_field, replicas_in, split_address, text_of};
+use quorate_agent::resp::{
+    Connection, Login, info_field, join_address, replicas_in, split_address, text_of,
+};
 use toml::{Table, Value};
 
 use crate::exit::Failure;
@@ -34,6 +36,21 @@ pub(super) struct ImportArgs {
     /// This host's Redis, as `SET=HOST:PORT`, where the file does not show which it is.
     #[arg(long, value_name = "SET=ADDRESS", value_parser = input::pairs)]
     pub(super) redis: Vec<input::List<(String, String)>>,
+}
+
+pub(super) struct Imported {
+    pub(super) agent_file: String,
+    /// The address of each Redis that the file or its primaries know.
+    instances: Vec<String>,
+}
+
+impl Imported {
+    pub(super) fn has_redis(&self, host: &str) -> bool {
+        self.instances.iter().any(|address| {
+            split_address(address)
+                .is_some_and(|(_, port)| is_same(address, &join_address(host, port)))
+        })
+    }
 }
 
 fn warn(text: impl std::fmt::Display) {
@@ -210,13 +227,16 @@ impl ImportArgs {
         }
     }
 
-    /// The text of the agent's file. Warnings go to standard error.
-    pub(super) fn agent_file(&self) -> Result<String, Failure> {
+    /// Warnings go to standard error.
+    pub(super) fn import(&self) -> Result<Imported, Failure> {
         let file = SentinelFile::read(&self.file).map_err(Failure::usage)?;
         self.check_names(&file)?;
         let (mut databases, mut notes, mut hosts) = (Table::new(), Vec::new(), BTreeSet::new());
+        let mut instances = Vec::new();
         for (name, set) in &file.sets {
             let replicas = replicas(&file, name, set);
+            let known = [&set.primary].into_iter().chain(&set.replicas);
+            instances.extend(known.chain(replicas.iter().flatten()).cloned());
             let address = self.own_address(name, set, replicas.as_deref().unwrap_or_default())?;
             databases.insert(name.clone(), database_table(&file, set, &address).into());
             notes.extend(
@@ -243,10 +263,13 @@ impl ImportArgs {
         for note in notes {
             writeln!(text, "# {}", note.replace(char::is_control, " ")).expect("it is a string");
         }
-        Ok(format!("{text}\n{agent}"))
+        Ok(Imported {
+            agent_file: format!("{text}\n{agent}"),
+            instances,
+        })
     }
 
     pub(super) fn run(&self) -> anyhow::Result<u8> {
-        output::print(&self.agent_file()?).map(|()| 0)
+        output::print(&self.import()?.agent_file).map(|()| 0)
     }
 }

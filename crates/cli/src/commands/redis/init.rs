@@ -8,12 +8,13 @@ use quorate_agent::resp::split_address;
 use quorate_server::config::{CLIENT_PORT, PEER_PORT};
 use toml::{Table, Value};
 
-use super::import::ImportArgs;
+use super::import::{ImportArgs, Imported};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
 use crate::host::{DEFAULT_FILE, HostsFile, new_authority_key};
 use crate::input::{self, List};
+use crate::output;
 
 const HEADER: &str = "\
 # For `quorate redis run`, the same on every host. Keep it private: whoever has it controls the set.
@@ -25,9 +26,12 @@ pub(super) struct InitArgs {
     /// The set's name, which clients ask for.
     #[arg(required_unless_present = "from_sentinel", requires = "hosts")]
     set: Option<String>,
-    /// The names or IP addresses of three to seven hosts, each with a Redis.
+    /// The names or IP addresses of three to seven hosts.
     #[arg(long, value_name = "HOST,...", value_parser = input::words)]
     hosts: Vec<List<String>>,
+    /// Those of the hosts that have no Redis, and only take part in elections.
+    #[arg(long, value_name = "HOST,...", value_parser = input::words)]
+    without_redis: Vec<List<String>>,
     /// Take the sets, ports and passwords from this host's `sentinel.conf`, and without --hosts the
     /// hosts of its Sentinels.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["set", "redis_port", "redis_password", "sentinel_port", "sentinel_password"])]
@@ -60,6 +64,8 @@ pub(super) struct InitArgs {
 struct Settings {
     #[serde(skip)]
     hosts: Vec<String>,
+    #[serde(skip)]
+    imported: Option<Imported>,
     sentinel: Table,
     databases: Table,
 }
@@ -77,8 +83,9 @@ fn host_and_port(address: Option<&Value>) -> anyhow::Result<(String, u16)> {
 }
 
 /// Turns one host's agent file into settings for all hosts.
-fn for_all_hosts(agent_file: &str) -> anyhow::Result<Settings> {
-    let mut settings: Settings = toml::from_str(agent_file)?;
+fn for_all_hosts(imported: Imported) -> anyhow::Result<Settings> {
+    let mut settings: Settings = toml::from_str(&imported.agent_file)?;
+    settings.imported = Some(imported);
     let sentinel = &mut settings.sentinel;
     let (own, port) = host_and_port(sentinel.remove("announce").as_ref())?;
     let listen = sentinel.get("listen").and_then(Value::as_str);
@@ -114,8 +121,8 @@ impl InitArgs {
             node: "host".into(),
             redis: Vec::new(),
         };
-        let imported = import.agent_file().map_err(anyhow::Error::from);
-        let settings = imported.and_then(|text| for_all_hosts(&text));
+        let imported = import.import().map_err(anyhow::Error::from);
+        let settings = imported.and_then(for_all_hosts);
         settings.map_err(|why| {
             let hint = "give a set's name and --hosts instead, and add other settings to the file";
             let failure = Failure::usage(format!("import Sentinel's settings: {why:#}"));
@@ -132,9 +139,28 @@ impl InitArgs {
         let database = Table::from_iter([("redis".into(), redis.into())]);
         Ok(Settings {
             hosts: Vec::new(),
+            imported: None,
             sentinel: port_table(self.sentinel_port, self.sentinel_password.as_ref()),
             databases: Table::from_iter([(set, database.into())]),
         })
+    }
+
+    /// If Sentinel knows fewer than two instances on the hosts, it has other addresses for them.
+    fn without_redis(&self, hosts: &[String], imported: Option<&Imported>) -> Vec<String> {
+        let Some(imported) = imported.filter(|_| self.without_redis.is_empty()) else {
+            return List::all(&self.without_redis);
+        };
+        let mut without = hosts.to_vec();
+        without.retain(|host| !imported.has_redis(host));
+        if hosts.len() - without.len() < 2 {
+            return Vec::new();
+        }
+        for host in &without {
+            output::note(format!(
+                "Sentinel knows no Redis on {host}, so it is in `without_redis`, and will have no Sentinel port"
+            ));
+        }
+        without
     }
 
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<u8> {
@@ -145,11 +171,13 @@ impl InitArgs {
             return Err(failure.with_hint(hint).into());
         }
         let settings = self.settings()?;
+        let hosts = match self.hosts.is_empty() {
+            true => settings.hosts,
+            false => List::all(&self.hosts),
+        };
         let file = HostsFile {
-            hosts: match self.hosts.is_empty() {
-                true => settings.hosts,
-                false => List::all(&self.hosts),
-            },
+            without_redis: self.without_redis(&hosts, settings.imported.as_ref()),
+            hosts,
             client_port: self.client_port,
             peer_port: self.peer_port,
             authority_key: new_authority_key()?,

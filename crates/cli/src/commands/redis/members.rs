@@ -97,7 +97,7 @@ pub(super) async fn add(context: &Context, args: &NodeArgs) -> anyhow::Result<u8
     };
     set.wait(context, "it has not joined", has_joined).await?;
     let said = format!(
-        "{node} is a member; a failover may have to wait while it loads its copy, and `quorate redis status {}` shows when it is in sync",
+        "{node} is a member; `quorate redis status {}` shows when it is in sync",
         set.name
     );
     context.done(
@@ -132,8 +132,17 @@ pub(super) async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result
             "it may have diverged writes, so see `quorate divergence list` first, then ".into()
         }
     };
+    let last = match context.is_on_host {
+        true => format!(
+            ". If the host goes too, take it out of `hosts` in each file, and run `quorate member remove {}`: its server still counts in elections",
+            node.as_str()
+                .strip_suffix(&format!(".{}", set.name))
+                .unwrap_or(node.as_str())
+        ),
+        false => String::new(),
+    };
     let said = format!(
-        "{node} has left `{}`; {first}stop its agent and its Redis, and run `quorate op forget {node}`",
+        "{node} has left `{}`; {first}stop its agent and its Redis, and run `quorate op forget {node}`{last}",
         set.name
     );
     context.done(

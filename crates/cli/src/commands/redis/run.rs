@@ -9,7 +9,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::Either;
 use quorate_agent::log;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
 use self::server::EmbeddedServer;
@@ -18,6 +20,7 @@ use crate::context::Context;
 use crate::exit::Failure;
 use crate::host::{DEFAULT_FILE, HostsFile, StateDir, is_local};
 use crate::output::Format;
+use crate::signals::StopSignals;
 
 /// The agent's own lines tell what happens to the sets.
 const LOG_FILTER: &str = "warn,quorate_client::unreachable=off";
@@ -126,7 +129,18 @@ impl RunArgs {
         self.warn_unless_private();
         crate::commands::server::tune_process();
         let mut server = EmbeddedServer::prepare(&context, &file, &profile).await?;
-        let agent = self.start_agent(&context, &host)?;
+        let agent = match file.without_redis.contains(&host) {
+            true => {
+                let mut stops = StopSignals::listen()?;
+                let hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
+                Either::Left(async move {
+                    // There is nothing to reload.
+                    let _ignored = hangups;
+                    Ok(Ok(stops.next().await))
+                })
+            }
+            false => Either::Right(self.start_agent(&context, &host)?),
+        };
         log(&format!("running as host {host}"));
         let stopped = tokio::select! {
             stopped = agent => stopped.context("the agent has panicked"),

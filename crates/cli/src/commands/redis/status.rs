@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use quorate_agent::database::{PAUSED_LABEL, WINNER_LABEL, setting};
-use quorate_client::api::AgentDetail;
-use quorate_client::{DataPosition, NodeName, RECOVERY_LABEL, ReplicaStatus};
+use quorate_client::api::{AgentDetail, ServerMember};
+use quorate_client::{Client, DataPosition, NodeHealth, NodeName, RECOVERY_LABEL, ReplicaStatus};
 use quorate_failover::Status;
+use quorate_server::peer_unreachable;
 use serde::Serialize;
 
 use super::ports::PortArgs;
@@ -73,13 +74,49 @@ fn problem_at_servers(
     (!is_healthy(agents, node)).then(|| "the servers do not know yet that it is healthy".into())
 }
 
-fn warnings(set: &Set, rows: &[Row], primary: Option<&Status>, wanted: u32) -> Vec<String> {
+/// What an agent that takes no part in elections has told the servers.
+fn reported_problem(node: &NodeName, agents: &[AgentDetail]) -> Option<String> {
+    let agent = (agents.iter()).find(|agent| agent.view.node == *node && agent.is_present)?;
+    match &agent.health {
+        NodeHealth::Failing(why) => Some(why.clone()),
+        _ => None,
+    }
+}
+
+/// Under `redis run` each host has a server too, which counts in elections until it is removed.
+async fn missing_servers(client: &Client) -> anyhow::Result<Vec<String>> {
+    let (status, warnings) = (client.status().await?, client.warnings().await?);
+    let is_missing =
+        |member: &&ServerMember| warnings.contains(&peer_unreachable(member.id, &member.name));
+    let warning = |ServerMember { name, .. }: &ServerMember| {
+        format!(
+            "host {name} is out of reach, and a failover needs most hosts; if it is gone for good, run `quorate member remove {name}`"
+        )
+    };
+    Ok(status
+        .members
+        .iter()
+        .filter(is_missing)
+        .map(warning)
+        .collect())
+}
+
+fn warnings(
+    set: &Set,
+    rows: &[Row],
+    primary: Option<&Status>,
+    elected: Option<&NodeName>,
+    wanted: u32,
+) -> Vec<String> {
     let mut warnings = Vec::new();
     let followers = rows
         .iter()
         .filter(|it| it.role != "primary" && it.role != "parked")
         .count();
     match primary {
+        None if let Some(node) = elected => warnings.push(format!(
+            "{node} is elected, but its agent has not said that it serves"
+        )),
         None if rows.iter().any(|it| it.role == "replica") => warnings.push(
             "no primary has answered, but a replica follows one; it may take writes while its agent is down, or out of the servers' reach".into(),
         ),
@@ -133,7 +170,9 @@ impl StatusArgs {
             .into_iter()
             .zip(answers)
             .map(|((node, status), answer)| {
-                let mut row = row(node, answer, end);
+                let is_asked = group.contenders.iter().any(|it| it.node == node);
+                let reported = reported_problem(&node, &agents).filter(|_| !is_asked);
+                let mut row = row(node, answer.map_err(|why| reported.unwrap_or(why)), end);
                 row.problem =
                     (row.problem).or_else(|| problem_at_servers(&row.node, status, &agents));
                 row
@@ -145,13 +184,24 @@ impl StatusArgs {
                 set.name
             )
         });
+        let of_servers = match context.is_on_host {
+            true => missing_servers(&client).await?,
+            false => Vec::new(),
+        };
         let serving = primary.as_ref().and_then(|it| it.serving.as_ref());
         let report = Report {
             outlasts_agents: serving.is_some_and(|serving| serving.outlasts_agents),
             warnings: [
                 Vec::from_iter(of_choice),
                 of_agents,
-                warnings(&set, &replicas, primary.as_ref(), spec.replicas),
+                of_servers,
+                warnings(
+                    &set,
+                    &replicas,
+                    primary.as_ref(),
+                    group.group.state.leader(),
+                    spec.replicas,
+                ),
             ]
             .concat(),
             replicas,

@@ -42,6 +42,8 @@ struct Choice<'a> {
     client: Client,
     set: Set,
     node: NodeName,
+    /// Whether the operator has stopped its Redis.
+    is_stopped: bool,
     /// The other replicas that may run.
     others: Vec<NodeName>,
 }
@@ -62,7 +64,8 @@ impl WinnerArgs {
             let hint = format!("`quorate redis switch {name} --to {node}` moves it without a loss");
             return Err(failure.with_hint(hint).into());
         }
-        choice.check_reachable(&group).await?;
+        (choice.status(&group).await)
+            .map_err(|why| choice.unreachable(&why, "start its Redis and its agent first"))?;
         let what = format!("replace the data of all instances of `{name}` by that of {node}");
         if choice.begin(&what).await? {
             return choice.finish().await;
@@ -74,7 +77,15 @@ impl WinnerArgs {
         let choice = Choice::new(self, context).await?;
         let (name, node) = (&choice.set.name, &choice.node);
         let group = choice.set.group(&choice.client).await?;
-        let before = process_of(&choice.check_reachable(&group).await?);
+        let before = match choice.status(&group).await {
+            Ok(status) => Some(process_of(&status)),
+            Err(_) if choice.is_stopped => None,
+            Err(why) => {
+                let hint =
+                    format!("if its Redis is stopped, leave it so, and give `--stopped {node}`");
+                return Err(choice.unreachable(&why, &hint));
+            }
+        };
         let what = format!(
             "park the other instances of `{name}`, and replace all its data by a backup on {node}"
         );
@@ -110,22 +121,18 @@ impl<'a> Choice<'a> {
         let replicas = set.replicas(&client).await?.into_iter();
         let mut others = Vec::from_iter(replicas.map(|(node, _)| node));
         let stopped = args.stopped.iter().map(|name| set.node(name));
-        for named in [Ok(node.clone())].into_iter().chain(stopped) {
-            let named = named?;
-            let Some(at) = others.iter().position(|other| *other == named) else {
-                let message = format!(
-                    "`{}` has no replica on `{named}`, or it is named twice",
-                    set.name
-                );
-                return Err(Failure::new(Code::NotFound, message).into());
-            };
-            others.remove(at);
+        let stopped = stopped.collect::<Result<Vec<_>, _>>()?;
+        if let Some(named) = (stopped.iter().chain([&node])).find(|named| !others.contains(named)) {
+            let message = format!("`{}` has no replica on `{named}`", set.name);
+            return Err(Failure::new(Code::NotFound, message).into());
         }
+        others.retain(|other| *other != node && !stopped.contains(other));
         Ok(Self {
             args,
             context,
             client,
             set,
+            is_stopped: stopped.contains(&node),
             node,
             others,
         })
@@ -139,15 +146,14 @@ impl<'a> Choice<'a> {
             .await
     }
 
-    async fn check_reachable(&self, group: &GroupDetail) -> anyhow::Result<Status> {
-        self.status(group).await.map_err(|why| {
-            let failure = Failure::new(
-                Code::Failed,
-                format!("{} does not answer: {why}", self.node),
-            );
-            let hint = "nothing was changed; start its Redis and its agent first";
-            failure.with_hint(hint).into()
-        })
+    fn unreachable(&self, why: &str, hint: &str) -> anyhow::Error {
+        let failure = Failure::new(
+            Code::Failed,
+            format!("{} does not answer: {why}", self.node),
+        );
+        failure
+            .with_hint(format!("nothing was changed; {hint}"))
+            .into()
     }
 
     /// Looks until there is no obstacle, which `look` describes.
@@ -219,16 +225,17 @@ impl<'a> Choice<'a> {
         Ok(true)
     }
 
-    async fn await_backup(&self, before: Process) -> anyhow::Result<()> {
+    async fn await_backup(&self, before: Option<Process>) -> anyhow::Result<()> {
         let noted = RefCell::new(before.clone());
         let no_backup = async |group: GroupDetail| {
             let status = self.status(&group).await.ok();
-            if let Some(new) = status.filter(|it| it.position.is_some() && process_of(it) != before)
+            if let Some(new) =
+                status.filter(|it| it.position.is_some() && Some(process_of(it)) != before)
             {
                 if new.position > Some(DataPosition::default()) {
                     return Ok(None);
                 }
-                if noted.replace(process_of(&new)) != process_of(&new) {
+                if noted.replace(Some(process_of(&new))) != Some(process_of(&new)) {
                     output::note(format!(
                         "{} has restarted empty, so it has not found the backup; stop it, and try again",
                         self.node

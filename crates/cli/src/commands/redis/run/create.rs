@@ -53,7 +53,7 @@ async fn create_if_missing(context: &Context, name: &str, path: &Path) -> anyhow
 
 async fn create(client: &Client, set: &Set, file: &HostsFile) -> anyhow::Result<()> {
     let agents = set.agents(client).await?;
-    for host in &file.hosts {
+    for host in file.redis_hosts() {
         let node = set.node(host)?;
         let mut present = agents.iter().filter(|agent| agent.is_present);
         if !present.any(|agent| agent.view.node == node) {
@@ -61,9 +61,9 @@ async fn create(client: &Client, set: &Set, file: &HostsFile) -> anyhow::Result<
         }
     }
     let name = set.name.as_str();
-    let instances = file.hosts.iter().map(|host| inspect(file, name, host));
+    let instances = file.redis_hosts().map(|host| inspect(file, name, host));
     let instances = try_join_all(instances).await?;
-    let count = file.hosts.len() as u32;
+    let count = instances.len() as u32;
     let primary = choose(&instances).map_err(|why| {
         let more = match count {
             3 => String::new(),
@@ -95,5 +95,5 @@ async fn inspect(file: &HostsFile, set: &str, host: &str) -> anyhow::Result<Inst
     };
     let answer = timeout(ASK_TIMEOUT, asked).await;
     let answer = answer.unwrap_or_else(|_| Err(anyhow::anyhow!("no answer in {ASK_TIMEOUT:?}")));
-    answer.with_context(|| format!("waiting for Redis at {address}"))
+    answer.with_context(|| format!("waiting for Redis at {address} (list a host that has none in the file's `without_redis`)"))
 }
