@@ -17,7 +17,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-pub(crate) use file::{DEFAULT_FILE, HostsFile, is_local};
+pub(crate) use file::{DEFAULT_FILE, HOSTS, HostsFile, is_local};
 use serde::{Deserialize, Serialize};
 pub(crate) use tls::new_authority_key;
 

@@ -262,7 +262,7 @@ impl Manager {
     /// Decides what to do.
     pub fn step(&mut self, now: Time) -> Vec<Output> {
         self.note_observation(now);
-        self.check_rollback(now);
+        self.review_vote(now);
         if let Some((_, serving)) = self.leader(now) {
             self.leader_seen = serving.token;
         }

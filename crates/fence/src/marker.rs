@@ -156,6 +156,11 @@ impl Markers {
     fn disown_file(&mut self, server: &Server) -> Option<()> {
         let last = (self.last.as_mut()).filter(|last| last.is_synced && server.is_primary())?;
         last.is_synced = false;
+        // Somebody may have replaced the file, so only its own position is repeated.
+        let last = Marker {
+            is_synced: false,
+            ..last_in_files(server)?
+        };
         let (text, newest) = (format!("{PREFIX}{}", last.text()), files(server)?.pop()?);
         let command = format!("*2\r\n$4\r\nPING\r\n${}\r\n{text}\r\n", text.len());
         let mut file = File::options().append(true).open(newest).ok()?;

@@ -19,7 +19,7 @@ use crate::input;
 
 pub(crate) const DEFAULT_FILE: &str = "/etc/quorate/redis.toml";
 /// Fewer servers survive no loss, and a cluster has no more.
-const HOSTS: std::ops::RangeInclusive<usize> = 3..=7;
+pub(crate) const HOSTS: std::ops::RangeInclusive<usize> = 3..=7;
 
 /// `sentinel` and `databases` are the agent's tables, with `port` in place of each address.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use crate::support::audit::recorded;
-use crate::support::redis_set::{Set, has_redis};
+use crate::support::redis_set::{Set, has_redis, module};
 use crate::support::{eventually, run};
 
 const SYNCED: &str = "appendonly yes\nappendfsync always\n";
@@ -438,4 +438,43 @@ fn backup_is_restored_on_an_instance_that_was_stopped_before() {
     assert!(restore.wait().unwrap().success());
     assert_eq!(set.wait_well(), 1);
     (0..3).for_each(|n| assert_eq!(set.redis(n, &["keys", "*"]), "first"));
+}
+
+#[test]
+fn newest_file_wins_against_a_replica_that_was_shut_down_long_before() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    set.run(&["remove", "db", "n2"]).ok();
+    (set.nodes[2].agent, set.nodes[2].redis) = (None, None);
+    await_files(&set, 1);
+    shut_down_redis(&mut set, 1);
+    set.write(0, "alone");
+    cut_power(&mut set);
+    for n in 0..2 {
+        set.start_redis(n);
+        set.spawn_agent(n);
+        eventually("the old primary has answered", || {
+            let why = set.cluster.run(&["why", "db/0000"]).ok();
+            (n == 1 || why.contains("it answered the poll")).then_some(())
+        });
+    }
+    assert_eq!(set.redis(set.wait_well(), &["get", "alone"]), "1");
+}
+
+#[test]
+fn old_file_gets_no_newer_position_when_appending_ends() {
+    if !has_redis() {
+        return;
+    }
+    let mut set = Set::started_with(SYNCED, "");
+    in_home(&set, 0, "cp -r appendonlydir old");
+    set.write(0, "last");
+    in_home(&set, 0, "rm -r appendonlydir; mv old appendonlydir");
+    set.redis(0, &["config", "set", "appendonly", "no"]);
+    cut_power(&mut set);
+    set.configure_redis(0, &format!("{}{SYNCED}replica-priority 1\n", module()));
+    start_all(&mut set);
+    assert_eq!(set.redis(set.wait_well(), &["get", "last"]), "1");
 }

@@ -62,13 +62,33 @@ impl Manager {
         }
     }
 
-    /// Takes the vote from a copy that was restored together with its agent's file. Any other that
-    /// was shut down in order gets it back, once enough members to make up a poll have been heard.
-    pub(super) fn check_rollback(&mut self, now: Time) {
+    /// Whether the vote of this restarted copy would elect older data than a recovery, for which all
+    /// members are there. Only voters can win a poll.
+    fn blocks_recovery(&self, now: Time) -> bool {
+        let own = self
+            .position(now)
+            .filter(|own| self.stored.has_restarted_at(*own));
+        let Some(set) = self.session.set().filter(|_| own.is_some()) else {
+            return false;
+        };
+        let is_member =
+            |peer: &&Status| set.member_on(&peer.node).is_some() && peer.position.is_some();
+        let members = Vec::from_iter(self.peers.fresh(now).filter(is_member));
+        let is_newer =
+            |peer: &&Status| peer.position > own && peer.restart.is_none() && !peer.has_vote(set);
+        self.session.leader().is_none()
+            && self.leader(now).is_none()
+            && members.len() + 1 == set.members.len()
+            && members.iter().any(is_newer)
+    }
+
+    /// Takes the vote from a restarted copy that is out of date, as after a restore of its host. Any
+    /// other gets it back, once enough members to make up a poll have been heard.
+    pub(super) fn review_vote(&mut self, now: Time) {
         let (node, before) = (&self.settings.node, self.stored.data());
         let objects = |peer: &Status| self.stored.is_rolled_back(node, peer);
         if let Some(seen) = self.database.last()
-            && self.peers.all().any(objects)
+            && (self.peers.all().any(objects) || self.blocks_recovery(now))
         {
             self.stored.replace_copy(seen, self.new_data_id(now));
         }

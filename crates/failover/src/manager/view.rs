@@ -73,12 +73,17 @@ impl Manager {
                 "{twin} manages the same database; correct the address in one agent's file"
             ));
         }
+        let is_listed =
+            (self.session.set()).is_some_and(|set| set.member_on(&self.settings.node).is_some());
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
             _ if self.stands_aside(now) => Status::STANDS_ASIDE,
             _ if self.session.assignment().is_none() => "the servers have given it no replica",
             _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
-            _ if !self.is_member() => "it is not a member of the replica set",
+            _ if !is_listed => "it is not a member of the replica set",
+            _ if !self.is_member() => {
+                "it may have lost writes, and has no vote until a primary confirms it"
+            }
             _ if self.is_behind(now) => NOT_IN_SYNC,
             _ => return None,
         };

@@ -3,7 +3,7 @@
 //! The agent's file, the data and the record of the shutdown then agree with each other. So the
 //! other agents remember each restart that a copy's id has survived, and no restart counts twice.
 
-use quorate_types::{DataId, NodeName};
+use quorate_types::{DataId, DataPosition, NodeName};
 use serde::{Deserialize, Serialize};
 
 use super::Stored;
@@ -45,6 +45,12 @@ impl Stored {
         restarts.is_some_and(|(own, seen)| {
             seen.data == own.data && seen.count >= own.count && *seen != own
         })
+    }
+
+    /// Whether the copy has kept its vote through a restart, and has not moved on since.
+    pub(crate) fn has_restarted_at(&self, position: DataPosition) -> bool {
+        (self.copy.as_ref())
+            .is_some_and(|copy| copy.restarts > 0 && copy.complete_at == Some(position))
     }
 
     /// The id that this copy gets back once peers have had the chance to say that.

@@ -124,7 +124,7 @@ impl InitArgs {
         let imported = import.import().map_err(anyhow::Error::from);
         let settings = imported.and_then(for_all_hosts);
         settings.map_err(|why| {
-            let hint = "give a set's name and --hosts instead, and add other settings to the file";
+            let hint = "run it on a host with a Redis; or give a set's name and --hosts instead, and add other settings to the file";
             let failure = Failure::usage(format!("import Sentinel's settings: {why:#}"));
             failure.with_hint(hint).into()
         })

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::host::HOSTS;
 
 /// Refuses to remove a healthy server without which `WAIT` could confirm nothing.
 fn check_dispensable(
@@ -132,19 +133,17 @@ pub(super) async fn remove(context: &Context, args: &NodeArgs) -> anyhow::Result
             "it may have diverged writes, so see `quorate divergence list` first, then ".into()
         }
     };
-    let last = match context.is_on_host {
-        true => format!(
-            ". If the host goes too, take it out of `hosts` in each file, and run `quorate member remove {}`: its server still counts in elections",
-            node.as_str()
-                .strip_suffix(&format!(".{}", set.name))
-                .unwrap_or(node.as_str())
+    let host = node.as_str().strip_suffix(&format!(".{}", set.name));
+    let next = match host.filter(|_| context.is_on_host) {
+        None => format!("stop its agent and its Redis, and run `quorate op forget {node}`"),
+        Some(host) if context.endpoints().len() <= *HOSTS.start() => format!(
+            "stop its Redis, add {host} to `without_redis` in each file, restart Quorate there, and run `quorate op forget {node}`. Elections need that host, until another replaces it"
         ),
-        false => String::new(),
+        Some(host) => format!(
+            "stop Quorate and Redis there, take {host} out of `hosts` in each file, and run `quorate op forget {node}` and `quorate member remove {host}`. Until then its server counts in elections"
+        ),
     };
-    let said = format!(
-        "{node} has left `{}`; {first}stop its agent and its Redis, and run `quorate op forget {node}`{last}",
-        set.name
-    );
+    let said = format!("{node} has left `{}`; {first}{next}", set.name);
     context.done(
         &Resized {
             node: &node,
