@@ -2,7 +2,7 @@
 //!
 //! Three copies have prefixes of one history, in memory and in files. Copy 0 is the primary, and one
 //! replica confirms a write. The winner must have each confirmed write that any copy still has, and
-//! all of them if it wins by votes.
+//! all of them if it wins by votes. A replica that loads does not lead if it wins.
 
 use super::Wanted;
 use super::explorer::{Bounds, Model, Report, explore, fingerprint_of};
@@ -20,6 +20,10 @@ pub enum Flaw {
     EmptyVolumeAnswers,
     /// A primary with synced files keeps its vote through a power cut too.
     SettingIsProof,
+    /// A copy that was shut down in order keeps its vote, whichever file it loads.
+    ShutdownIsProof,
+    /// A replica that loads answers as an empty one.
+    LoaderForgets,
 }
 
 /// The model.
@@ -35,6 +39,8 @@ struct Instance {
     memory: u8,
     /// How many its disk has for certain.
     file: u8,
+    /// How many it had before a full sync dropped them.
+    dropped: Option<u8>,
     /// It has restarted or answered, and takes no more writes.
     is_parked: bool,
     has_lost_vote: bool,
@@ -53,7 +59,7 @@ pub struct RecoveryState {
 /// Something that happens. The number is a copy's.
 #[derive(Clone, Copy, Debug)]
 pub enum Action {
-    /// The primary takes a write, or a replica copies one.
+    /// The primary takes a write, or a replica copies one, or ends its load.
     Write(usize),
     /// Its disk catches up.
     Sync(usize),
@@ -61,6 +67,11 @@ pub enum Action {
     PowerCut(usize),
     /// As `PowerCut`, but its volume is not mounted.
     Unmount(usize),
+    /// It is shut down in order, and restarts from the file that it had before. That is an older
+    /// one, unless `Sync` came first.
+    Restart(usize),
+    /// A replica begins to load a full sync.
+    Load(usize),
     /// The primary restarts under its running agent, from the host's cache.
     Crash,
     /// It answers the poll.
@@ -85,7 +96,7 @@ impl Model for Recovery {
 
     fn actions(&self, _: &RecoveryState, out: &mut Vec<Action>) {
         use Action::*;
-        let of_copies = [Write, Sync, PowerCut, Unmount, Answer];
+        let of_copies = [Write, Sync, PowerCut, Unmount, Restart, Load, Answer];
         out.extend(of_copies.iter().flat_map(|action| (0..COPIES).map(action)));
         out.push(Crash);
     }
@@ -98,10 +109,12 @@ impl Model for Recovery {
         let (mut next, primary) = (*state, state.copies[0]);
         let copies = &mut next.copies;
         match *action {
-            Action::Write(at) if primary.is_parked || copies[at].is_parked => {}
+            Action::Write(at) | Action::Load(at) if primary.is_parked || copies[at].is_parked => {}
             Action::Write(0) => copies[0].memory = WRITES_MAX.min(primary.memory + 1),
             Action::Write(at) => {
-                copies[at].memory = primary.memory.min(copies[at].memory + 1);
+                let reached =
+                    (copies[at].dropped.take()).map_or(copies[at].memory + 1, |_| WRITES_MAX);
+                copies[at].memory = primary.memory.min(reached);
                 next.confirmed = next.confirmed.max(copies[at].memory);
             }
             Action::Sync(at) => copies[at].file = copies[at].file.max(copies[at].memory),
@@ -111,18 +124,34 @@ impl Model for Recovery {
                 copies[at] = Instance {
                     memory: if is_unmounted { 0 } else { copies[at].file },
                     file: copies[at].file,
+                    dropped: None,
                     is_parked: true,
                     has_lost_vote: !keeps_vote || is_unmounted || primary.has_lost_vote,
                     is_unmounted,
                     answer: None,
                 };
             }
+            Action::Load(0) => {}
+            Action::Load(at) => {
+                let copy = &mut copies[at];
+                copy.dropped.get_or_insert(copy.memory);
+                (copy.memory, copy.file) = (0, 0);
+            }
+            Action::Restart(at) => {
+                let copy = &mut copies[at];
+                let is_complete = copy.file == copy.memory && copy.dropped.take().is_none();
+                copy.has_lost_vote |= !is_complete && self.flaw != Some(Flaw::ShutdownIsProof);
+                (copy.memory, copy.is_unmounted) = (copy.file, false);
+                (copy.is_parked, copy.answer) = (true, None);
+            }
             Action::Crash => copies[0].is_parked = true,
             Action::Answer(at) => {
                 copies[at].is_parked = true;
                 let counts =
                     !copies[at].is_unmounted || self.flaw == Some(Flaw::EmptyVolumeAnswers);
-                copies[at].answer = counts.then_some(copies[at].memory);
+                let dropped =
+                    (copies[at].dropped).filter(|_| self.flaw != Some(Flaw::LoaderForgets));
+                copies[at].answer = counts.then_some(dropped.unwrap_or(copies[at].memory));
             }
         }
         Ok(Some(next).filter(|next| next != state))

@@ -64,7 +64,15 @@ fn link_promises_and_recoveries_need_each_of_their_rules() {
         let report = model.explore();
         assert!(report.violation.is_some(), "{flaw:?}");
     }
-    for flaw in [RecoversEarly, EmptyVolumeAnswers, SettingIsProof].map(Some) {
+    for flaw in [
+        RecoversEarly,
+        EmptyVolumeAnswers,
+        SettingIsProof,
+        ShutdownIsProof,
+        LoaderForgets,
+    ]
+    .map(Some)
+    {
         let report = recovery::Recovery { flaw }.explore();
         assert!(report.violation.is_some(), "{flaw:?}");
     }
