@@ -370,9 +370,14 @@ fn recovery_is_refused_while_a_member_runs_that_only_the_dropped_entries_name() 
     let mut all = Growing::start(1);
     let name = all.join(&[]);
     all.wait_caught_up(&name);
-    let first = all.cluster.endpoint(0);
-    // A linearizable read makes sure that this server has the change.
-    run(quorate().args(["--endpoints", &first, "group", "list"])).ok();
+    let (first, learner) = (all.cluster.endpoint(0), all.joined[0].ports.0);
+    // A linearizable read makes sure that a server runs, and has the change.
+    for endpoint in [&first, &format!("http://127.0.0.1:{learner}")] {
+        eventually("it answers", || {
+            let said = run(quorate().args(["--endpoints", endpoint, "group", "list"]));
+            (said.code == 0).then_some(())
+        });
+    }
     (0..3).for_each(|at| all.cluster.kill_server(at));
     run(quorate()
         .args(["--endpoints", &first, "recover", "--stop-before", "2"])

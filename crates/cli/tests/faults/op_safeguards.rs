@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use crate::support::{Cluster, Process, eventually};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
-/// A service is up unless it has a file `down`.
+/// A service is up unless it has a file `down`. While the file `crashes` exists, one that was
+/// restarted is down every other second.
 const SERVICE: &str = r#"
 labels.service = "db"
-health.run = ["sh", "-c", "test ! -e $QUORATE_NODE.down"]
+health.run = ["sh", "-c", """test ! -e $QUORATE_NODE.down &&
+    ! { test -e crashes && grep -qs $QUORATE_NODE log && test $(($(date +%s) % 2)) = 1; }"""]
 commands.restart.run = ["sh", "-c", "echo $QUORATE_NODE >> log"]
 "#;
 /// Only a roll call runs the health command again.
@@ -82,21 +84,12 @@ fn a_health_result_from_before_the_step_does_not_count() {
 #[test]
 fn a_version_that_keeps_crashing_stays_on_its_first_node() {
     let service = Service::start("health.interval = '100ms'");
+    std::fs::write(service.path("crashes"), "").unwrap();
     service.run("op run rolling restart --settle 5s --wait-max 3s");
-    service.shows("op show 1", r#"node "n1" has to stay well"#);
-    let down = service.path("n1.down");
-    eventually("the operation gives up", || {
-        std::fs::write(&down, "").unwrap();
-        service.shows("op agents", "unavailable");
-        std::fs::remove_file(&down).unwrap();
-        eventually("it is up again", || {
-            (!service.run("op agents").contains("unavailable")).then_some(())
-        });
-        service.run("op show 1").contains("is paused").then_some(())
-    });
+    service.shows("op show 1", "is paused");
     assert_eq!(service.log(), ["n1"]);
 
-    // It has stopped crashing.
+    std::fs::remove_file(service.path("crashes")).unwrap();
     eventually("the others are done", || {
         service.cluster.run(&["op", "resume", "1"]);
         service.run("op show 1").contains("is done").then_some(())
