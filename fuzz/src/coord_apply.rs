@@ -14,9 +14,11 @@ mod replicas;
 mod shards;
 #[cfg(test)]
 mod tests;
+mod tree;
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
 use quorate_consensus::{Body, Entry, SnapshotMeta};
+use quorate_coord::tree::TreeCommand;
 use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, Outcome, RequestKey, State};
 use quorate_types::{
     ClusterTime, ContractVersion, FeatureLevel, LogIndex, RequestId, Term, TraceId, WallTime,
@@ -66,7 +68,10 @@ fn play(data: &[u8]) -> World {
             }
             _ => world.command(&mut input),
         };
-        let request = world.request(&mut input);
+        let request = match command {
+            Command::Tree(TreeCommand::Write { .. }) => world.session_request(&mut input),
+            _ => world.request(&mut input),
+        };
         world.apply(request, command, &mut input);
     }
     world
@@ -186,7 +191,8 @@ impl World {
     }
 
     fn command(&self, input: &mut Input<'_>) -> Command {
-        match input.below(11) {
+        match input.below(12) {
+            11 => self.tree_command(input),
             10 => self.replica_command(input),
             0 => self.kv_command(input),
             1 => Self::access_command(input),
@@ -197,17 +203,19 @@ impl World {
         }
     }
 
+    fn session_request(&self, input: &mut Input<'_>) -> RequestKey {
+        let session = self.session(input);
+        let last = self.state.session(session.id).map_or(0, |s| s.request_seq);
+        RequestKey::Session {
+            session,
+            seq: input.number(last.wrapping_add(1)),
+        }
+    }
+
     fn request(&self, input: &mut Input<'_>) -> RequestKey {
         match input.below(16) {
             1 => RequestKey::Caller(RequestId(u128::from(input.u8()))),
-            2 => {
-                let session = self.session(input);
-                let last = self.state.session(session.id).map_or(0, |s| s.request_seq);
-                RequestKey::Session {
-                    session,
-                    seq: input.number(last.wrapping_add(1)),
-                }
-            }
+            2 => self.session_request(input),
             3..=8 => RequestKey::Unkeyed,
             _ => RequestKey::Internal,
         }

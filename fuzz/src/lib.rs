@@ -16,6 +16,7 @@ pub mod log_entry;
 pub mod peer_hello;
 pub mod peer_message;
 pub mod snapshot_image;
+pub mod zookeeper_frame;
 
 pub mod audit_item;
 pub mod audit_proof;

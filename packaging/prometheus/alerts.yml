@@ -111,11 +111,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ humanizePercentage $value }} of its memory: compact the key space, or raise the limit."
       - alert: QuorateKeySpaceFills
-        expr: quorate_kv_size_bytes / quorate_kv_quota_bytes > 0.8
+        # Older servers have no tree.
+        expr: (quorate_kv_size_bytes + quorate_zookeeper_size_bytes or quorate_kv_size_bytes) / quorate_kv_quota_bytes > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The key space has {{ humanizePercentage $value }} of the quota of {{ $labels.instance }}: compact it."
+          summary: "Keys and znodes have {{ humanizePercentage $value }} of the quota of {{ $labels.instance }}: compact the key space, or delete znodes."
       - alert: QuorateAlarm
         expr: max by (job, cluster, alarm) (quorate_alarm) == 1
         labels: {severity: critical}
@@ -190,6 +191,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} replicas cannot save their diverged writes: see quorate divergence list."
+      - alert: QuorateZooKeeperClientsRefused
+        expr: increase(quorate_zookeeper_refused_total[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps turning away a ZooKeeper client: see quorate status."
       - alert: QuorateTraceExportFails
         expr: quorate_trace_export_failing == 1
         for: 15m

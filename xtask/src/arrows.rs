@@ -32,6 +32,7 @@ const TABLE: &[Row] = &[
     // The peer protocol forwards calls, which `replica` defines
     // (docs/internals/storage.md#formats).
     row("codec", &["types", "consensus", "coord", "replica"]),
+    row("zookeeper", &["types", "coord", "replica"]),
     row("wire", &["types", "keys", "record"]),
     row(
         "server",
@@ -48,6 +49,7 @@ const TABLE: &[Row] = &[
             "codec",
             "heap",
             "wire",
+            "zookeeper",
         ],
     ),
     row("merge", &["types"]),
@@ -80,6 +82,7 @@ const TABLE: &[Row] = &[
             "heap",
             "store",
             "kit",
+            "zookeeper",
         ],
     ),
     row(
@@ -98,6 +101,7 @@ const TABLE: &[Row] = &[
             "client",
             "failover",
             "merge",
+            "zookeeper",
         ],
     ),
 ];

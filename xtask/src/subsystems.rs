@@ -15,6 +15,7 @@ const SUBSYSTEMS: &[&str] = &[
     "members",
     "overload",
     "sessions",
+    "tree",
     "access",
     "divergences",
     "nodes",

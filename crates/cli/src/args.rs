@@ -4,8 +4,9 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    access, agent, approvals, audit, completion, contend, contract, dev, group, guard, import, kv,
-    lease, lock, member, node, op, proof, recover, server, session, shards, snapshot, status, why,
+    access, agent, approvals, audit, completion, contend, contract, dev, export, group, guard,
+    import, kv, lease, lock, member, node, op, proof, recover, server, session, shards, snapshot,
+    status, why,
 };
 use crate::exit::HELP;
 use crate::flags::Global;
@@ -42,7 +43,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
             "accept-loss",
         ],
     ),
-    ("Use keys", &["kv", "lease", "lock", "import"]),
+    ("Use keys", &["kv", "lease", "lock", "import", "export"]),
     ("Control access", &["access", "approvals", "proof"]),
     (
         "Run servers",
@@ -114,8 +115,10 @@ pub(crate) enum Command {
     Snapshot(snapshot::SnapshotArgs),
     /// Save one survivor's state after a majority is lost for good; may lose writes.
     Recover(recover::RecoverArgs),
-    /// Copy keys and leases from an etcd cluster, or back to it.
+    /// Copy the data of etcd or ZooKeeper into Quorate, or keys back to etcd.
     Import(import::ImportArgs),
+    /// Write the ZooKeeper tree as a snapshot, to go back to ZooKeeper.
+    Export(export::ExportArgs),
     /// List, add, replace, drain and remove servers.
     Member(member::MemberArgs),
     /// Make another server the leader.

@@ -11,6 +11,7 @@ pub(crate) mod contend;
 pub(crate) mod contract;
 pub(crate) mod dev;
 pub(crate) mod divergence;
+pub(crate) mod export;
 pub(crate) mod group;
 pub(crate) mod guard;
 pub(crate) mod import;
@@ -68,6 +69,7 @@ pub(crate) fn run<'a>(
         Command::Kv(kv) => Box::pin(kv.run(context)),
         Command::Lease(lease) => Box::pin(lease.run(context)),
         Command::Import(import) => Box::pin(import.run(context)),
+        Command::Export(export) => Box::pin(export.run(context)),
         Command::Recover(recover) => Box::pin(recover.run(context)),
         Command::Snapshot(snapshot) => Box::pin(snapshot.run(context)),
         Command::Lock(lock) => Box::pin(lock.run(context)),

@@ -10,6 +10,7 @@ mod overload;
 mod replicas;
 mod shards;
 mod survey;
+mod tree;
 
 use std::future::Future;
 use std::sync::Arc;

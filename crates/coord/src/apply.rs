@@ -54,6 +54,9 @@ impl State {
         // Before the command, and with a revision of their own: if both elect a leader for one
         // group, the two tenures get different tokens.
         self.group_writer().fire_deadlines(&mut cx);
+        if (self.tree.first_expiry()).is_some_and(|at| at <= self.cluster_time) {
+            Arc::make_mut(&mut self.tree).expire(self.cluster_time, cx.events);
+        }
         self.complete(&mut cx);
         self.audit_writer().record_deadlines(&mut cx, envelope);
         let (outcome, is_retry) = match self.sessions.recall(self.now(), &envelope.request) {
@@ -351,6 +354,10 @@ impl State {
                 command.apply(&mut self.divergences, roles, cx, envelope)
             }
             Command::Audit(command) => command.apply(&mut self.record),
+            Command::Tree(command) => {
+                self.check_open()?;
+                self.tree_writer().apply(cx, envelope, command)
+            }
             Command::ShardMerged { session, shard } => {
                 self.shard_writer().merged_shard(cx, *session, shard)
             }

@@ -30,6 +30,7 @@ use crate::operations::command::OperationCommand;
 use crate::overload::OverloadCommand;
 use crate::sessions::spec::NodeSpec;
 use crate::shards::command::ShardCommand;
+use crate::tree::TreeCommand;
 
 /// Identifies a request, so that retries take effect once (protocol, section 7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -380,6 +381,8 @@ pub enum Command {
         /// Drawn by the leader.
         identity: quorate_types::ClusterIdentity,
     },
+    /// A command about ZooKeeper's tree, from feature level 4 on.
+    Tree(TreeCommand),
 }
 
 /// The commands of one subsystem, which are defined in its folder. Each also has an `apply` and
@@ -405,6 +408,7 @@ impl Command {
             Self::Overload(command) => Some(command),
             Self::Divergences(command) => Some(command),
             Self::Audit(command) => Some(command),
+            Self::Tree(command) => Some(command),
             _ => None,
         }
     }

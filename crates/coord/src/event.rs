@@ -148,6 +148,13 @@ pub enum Event {
         /// The order.
         directive: Arc<ReplicaDirective>,
     },
+    /// A znode changed. Like the next event, this does not raise the revision.
+    TreeChanged(crate::tree::TreeChange),
+    /// The session of a ZooKeeper client has ended, or moved to a new connection.
+    TreeSessionLeft {
+        /// The session.
+        session: quorate_types::SessionId,
+    },
 }
 
 #[cfg(test)]

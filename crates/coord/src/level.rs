@@ -184,6 +184,9 @@ rules! {
     SetsRecover = 4,
     /// All loaded copies join together a replica set that is too small to acknowledge a write.
     NewcomersJoinTogether = 4,
+
+    /// The tree of ZooKeeper's protocol.
+    Tree = 4,
 }
 
 impl Rule {
@@ -233,6 +236,7 @@ impl Command {
             Self::Overload(command) => command.feature_level(),
             Self::Divergences(command) => command.feature_level(),
             Self::Audit(command) => command.feature_level(),
+            Self::Tree(command) => command.feature_level(),
             Self::Identify { .. } => Rule::ClusterIdentity.level(),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }

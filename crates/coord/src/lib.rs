@@ -26,6 +26,7 @@ mod sessions;
 mod shards;
 mod snapshot;
 mod state;
+pub mod tree;
 
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use quorate_types::{
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{AuthError, KvError, KvOpReply};
+use crate::tree::{ErrorCode, TreeReply};
 
 /// How much of a label a message repeats.
 const EXCERPT_BYTES: usize = 100;
@@ -94,6 +95,8 @@ pub enum Reply {
         /// Its number.
         number: OperationNumber,
     },
+    /// The result of a command about the tree.
+    Tree(TreeReply),
 }
 
 /// Why a command did nothing. Messages name the object, and what was expected and found.
@@ -346,6 +349,25 @@ pub enum Rejection {
         id: u64,
         /// The reason.
         why: Text,
+    },
+    /// Another connection serves the session of this ZooKeeper client.
+    #[error("the session has moved to another connection")]
+    TreeSessionMoved,
+    /// An import would change the tree under its clients.
+    #[error(
+        "{sessions} ZooKeeper sessions are open: stop their clients, and wait until they expire"
+    )]
+    TreeInUse {
+        /// How many there are.
+        sessions: u64,
+    },
+    /// A znode cannot be imported.
+    #[error("cannot import znode {path:?}: {code}")]
+    CannotImport {
+        /// The beginning of its path.
+        path: String,
+        /// The reason.
+        code: ErrorCode,
     },
 }
 

@@ -245,6 +245,7 @@ impl TryFrom<Image> for State {
             shards: image.shards,
             overload: image.overload,
             divergences: image.divergences,
+            tree: Arc::default(),
         };
         state.groups.load_level3_part(image.polls);
         image.level4.load(&mut state);
@@ -279,6 +280,7 @@ impl State {
         );
         self.shards.assert_index();
         self.kv.check_invariants();
+        self.tree.assert_indexes();
     }
 
     /// The checks that need the indexes.
@@ -303,6 +305,7 @@ impl State {
         self.record.check()?;
         let has_session = |id| self.sessions.get(id).is_some();
         self.operations.check(has_session)?;
+        self.tree.check(has_session)?;
         self.shards
             .check(|id| self.groups.try_by_id(*id).is_some())?;
         let has_level = Rule::AccessControl.holds_at(self.feature_level);

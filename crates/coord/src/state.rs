@@ -21,6 +21,7 @@ use crate::overload::Overload;
 use crate::sessions::SessionStore;
 use crate::shards::ShardStore;
 use crate::snapshot::Image;
+use crate::tree::TreeStore;
 
 /// The replicated state machine. Clones share structure and are cheap.
 ///
@@ -50,6 +51,7 @@ pub struct State {
     pub(crate) shards: Arc<ShardStore>,
     pub(crate) overload: Arc<Overload>,
     pub(crate) divergences: Arc<DivergenceStore>,
+    pub(crate) tree: Arc<TreeStore>,
 }
 
 impl Default for State {
@@ -81,6 +83,7 @@ impl State {
             shards: Arc::default(),
             overload: Arc::default(),
             divergences: Arc::default(),
+            tree: Arc::default(),
         }
     }
 
@@ -111,7 +114,8 @@ impl State {
         let sweep = (self.kv.swept() < self.kv.compacted()).then_some(self.cluster_time);
         let shards = self.shards.shards_deadline();
         let others = balance.into_iter().chain(sweep).chain(shards);
-        timer.into_iter().chain(others).min()
+        let expiry = self.tree.first_expiry();
+        timer.into_iter().chain(others).chain(expiry).min()
     }
 
     /// The level in force, which decides how entries are applied, and what may be written and sent.

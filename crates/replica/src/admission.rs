@@ -216,6 +216,7 @@ fn is_vital(command: &Command) -> bool {
             | Command::ReportFaulty { .. }
             | Command::WithdrawReport { .. }
             | Command::CloseSession { .. }
+            | Command::Tree(quorate_coord::tree::TreeCommand::Resume { .. })
             | Command::Shards(ShardCommand::Report { .. })
             | Command::ReportStep { .. }
             | Command::Operations(

@@ -22,7 +22,7 @@ const SESSION_BYTES: u64 = 128;
 
 /// Roughly the size of a state. Each group has a key, so the key space stands for the groups.
 pub(crate) fn size_bytes(state: &State) -> u64 {
-    state.kv().size_bytes() + state.sessions().count() as u64 * SESSION_BYTES
+    state.data_bytes() + state.sessions().count() as u64 * SESSION_BYTES
 }
 
 /// The log since the last snapshot was ordered.

@@ -6,6 +6,7 @@ import { audit } from "./views/audit.js";
 import { group, groups, nodes } from "./views/groups.js";
 import { overview } from "./views/overview.js";
 import { databases, sets, shards } from "./views/shards.js";
+import { tree } from "./views/tree.js";
 import { approvals, divergences, operation, operations } from "./views/work.js";
 import { badge, banner, duration, parameter, url } from "./widgets.js";
 
@@ -22,6 +23,7 @@ const VIEWS = new Map(
     sets: ["Shards", sets],
     shards: ["Shards", shards],
     databases: ["Redis", databases],
+    tree: ["ZooKeeper", tree],
     operations: ["Operations", operations],
     operation: ["Operations", operation],
     approvals: ["Approvals", approvals],

@@ -46,6 +46,7 @@ mod routes;
 mod shards;
 mod status;
 mod team_view;
+mod tree;
 pub(crate) mod warnings;
 mod watch;
 
@@ -72,6 +73,7 @@ use crate::server::CALL_TIMEOUT;
 use crate::threads::step::RoleView;
 use crate::threads::watchdog::Watched;
 use crate::tls::Ports;
+use crate::zookeeper::ZooKeeperPort;
 
 /// Approximate maximum of specs and configurations in one page of groups, well below the largest
 /// message.
@@ -109,6 +111,9 @@ pub(crate) struct ApiState {
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) node_hub: Arc<NodeHub>,
     pub(crate) kv_hub: Arc<KvHub>,
+    pub(crate) zookeeper: Option<Arc<ZooKeeperPort>>,
+    /// Of keys and znodes together.
+    pub(crate) quota_bytes: Option<u64>,
     pub(crate) role: tokio::sync::watch::Receiver<RoleView>,
     pub(crate) metrics: Arc<Metrics>,
     /// For the round trips to the peers.

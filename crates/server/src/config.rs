@@ -16,11 +16,13 @@ mod file;
 mod key_space;
 mod members;
 mod shown;
+mod zookeeper;
 
 pub use file::{ConfigFile, SnapshotFile, TimingFile, TlsFile};
 pub use key_space::{AutoCompaction, KeySpaceConfig};
 pub use members::{InitialMember, parse_initial_cluster};
 pub(crate) use members::{address_of_member, host_of};
+pub use zookeeper::{ZooKeeperConfig, ZooKeeperFile};
 
 /// The port for clients if an address names none.
 pub const CLIENT_PORT: u16 = 2379;
@@ -94,6 +96,8 @@ pub struct ServerConfig {
     pub peer_listen: SocketAddr,
     /// An additional address for probes and metrics, without TLS.
     pub metrics_listen: Option<SocketAddr>,
+    /// The port for ZooKeeper's clients.
+    pub zookeeper: Option<ZooKeeperConfig>,
     /// Every founding member, this one included.
     pub initial_cluster: Vec<InitialMember>,
     /// How many of them it takes to found the cluster.

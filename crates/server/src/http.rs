@@ -16,7 +16,7 @@ mod record;
 pub(crate) mod refusal;
 mod request_size;
 mod send_away;
-mod slots;
+pub(crate) mod slots;
 mod socket;
 mod upload;
 

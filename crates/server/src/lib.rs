@@ -38,6 +38,7 @@ mod tls;
 mod traces;
 mod upkeep;
 mod witness;
+mod zookeeper;
 
 pub use api::links::{peer_unreachable, server_lags};
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};

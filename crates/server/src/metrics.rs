@@ -106,6 +106,21 @@ metrics! {
         "Time to compute one answer of /api/v1.";
     calls_denied: Counter = "quorate_calls_denied_total",
         "Calls and logins that access control has denied.";
+    zookeeper_connections: Gauge = "quorate_zookeeper_connections",
+        "Open connections to the ZooKeeper port.";
+    zookeeper_requests: Counter = "quorate_zookeeper_requests_total",
+        "Requests to the ZooKeeper port, without pings.";
+    zookeeper_dropped: Counter = "quorate_zookeeper_dropped_total",
+        "ZooKeeper connections closed for lack of a leader or of memory, or for missed events.";
+    zookeeper_refused: Counter = "quorate_zookeeper_refused_total",
+        "ZooKeeper connections closed for a reason that reconnecting does not cure.";
+    zookeeper_watches: Gauge = "quorate_zookeeper_watches",
+        "Paths that this server's ZooKeeper connections watch.";
+    zookeeper_sessions: Gauge = "quorate_zookeeper_sessions",
+        "Sessions of ZooKeeper's clients in the whole cluster.";
+    zookeeper_znodes: Gauge = "quorate_zookeeper_znodes", "Nodes of the ZooKeeper tree.";
+    zookeeper_size_bytes: Gauge = "quorate_zookeeper_size_bytes",
+        "Size of the ZooKeeper tree. It shares the quota with the key space.";
     divergences_open: Gauge = "quorate_divergences_open", "Divergences that wait for a decision.";
     divergences_unsaved: Gauge = "quorate_divergences_unsaved",
         "Divergences whose node cannot save them, and so does not resync.";

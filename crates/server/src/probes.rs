@@ -222,6 +222,13 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics
         .kv_size_bytes
         .set(version.state.kv().size_bytes() as f64);
+    let tree = version.state.tree();
+    metrics.zookeeper_sessions.set(tree.sessions().len() as f64);
+    metrics.zookeeper_znodes.set(tree.count() as f64);
+    metrics.zookeeper_size_bytes.set(tree.size_bytes() as f64);
+    if let Some(port) = &web.api.zookeeper {
+        metrics.zookeeper_watches.set(port.usage().1 as f64);
+    }
     for kind in [AlarmKind::NoSpace, AlarmKind::Corrupt] {
         metrics.set_alarm(
             crate::etcd::alarm_name(kind),

@@ -23,8 +23,10 @@ use crate::api::deltas::{self, Delta, Source};
 pub(crate) mod kv_hub;
 pub(crate) mod node_hub;
 pub(crate) mod recent;
+mod tree_feed;
 mod waiting;
 
+use tree_feed::TreeFeed;
 use waiting::Waiting;
 
 /// Limits of the ring.
@@ -128,6 +130,7 @@ pub(crate) struct Publisher {
     /// When steps of operations, and shards, were last assigned to nodes.
     assigned: watch::Sender<[Revision; 2]>,
     waiting: Waiting,
+    tree: TreeFeed,
 }
 
 impl Publisher {
@@ -146,6 +149,7 @@ impl Publisher {
             ring: Mutex::new(Feed::new(RING)),
             applied: watch::Sender::new((applied, revision)),
             waiting: Waiting::default(),
+            tree: TreeFeed::default(),
         }
     }
 
@@ -233,10 +237,11 @@ impl Publisher {
 
     /// Publishes a version. Only the step thread calls this; it must have the result dropped on
     /// another thread.
-    pub(crate) fn publish(&self, published: Published) -> Option<Retired> {
+    pub(crate) fn publish(&self, mut published: Published) -> Option<Retired> {
+        let tree_events = TreeFeed::extract(&mut published.applied);
         let applied = published.state.applied().0;
         let revision = published.state.revision();
-        let key_count = published.state.kv().key_count();
+        let keys = key_count(&published.state);
         let assigned = assigned_at(&published.state);
         let batch = Batch::of(
             published.applied,
@@ -252,12 +257,14 @@ impl Publisher {
         let retired = {
             let mut ring = self.lock();
             let before = self.version.load().clocks;
-            let before = self.version.swap(Arc::new(Version {
+            let version = Arc::new(Version {
                 state: published.state,
                 applied,
                 clocks: published.clocks.or(before),
-            }));
-            let deleted_keys = before.state.kv().key_count().saturating_sub(key_count);
+            });
+            let before =
+                (self.tree).add(tree_events, published.reset, || self.version.swap(version));
+            let deleted_keys = key_count(&before.state).saturating_sub(keys);
             let is_large = published.reset
                 || deleted_keys > LARGE_EVENTS as u64
                 || batch.as_ref().is_some_and(Batch::is_large);
@@ -284,6 +291,11 @@ impl Publisher {
             .send_if_modified(|known| std::mem::replace(known, assigned) != assigned);
         retired
     }
+}
+
+/// Keys and znodes.
+fn key_count(state: &State) -> u64 {
+    state.kv().key_count() + state.tree().count() as u64
 }
 
 fn assigned_at(state: &State) -> [Revision; 2] {

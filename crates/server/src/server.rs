@@ -13,6 +13,7 @@ use quorate_replica::Input;
 use quorate_types::{LogIndex, ReplicaId};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot, watch};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::api::ApiState;
 use crate::clock;
@@ -200,6 +201,8 @@ pub struct RunningServer {
     /// The separate port for probes, if configured. It answers until the server has stopped.
     probes: Option<Clients>,
     metrics_address: Option<SocketAddr>,
+    zookeeper: Option<AbortOnDropHandle<()>>,
+    zookeeper_address: Option<SocketAddr>,
     refresh: Arc<Notify>,
     traces: Arc<Traces>,
     history: Arc<History>,
@@ -228,6 +231,12 @@ impl RunningServer {
     #[must_use]
     pub fn metrics_address(&self) -> Option<SocketAddr> {
         self.metrics_address
+    }
+
+    /// The address of the port for ZooKeeper's clients, if configured.
+    #[must_use]
+    pub fn zookeeper_address(&self) -> Option<SocketAddr> {
+        self.zookeeper_address
     }
 
     /// Reads changed certificates now instead of within seconds.
@@ -341,6 +350,7 @@ impl RunningServer {
                 _ = self.stop.wait() => {}
             }
         }
+        self.zookeeper.take();
         if let Some(clients) = self.clients.take() {
             clients.finish(LAST_CALLS).await;
             if let Some(api) = self.api.upgrade() {

@@ -15,10 +15,12 @@ use crypto::provider;
 mod crypto;
 mod names;
 mod port;
+mod subject;
 
 pub use crypto::install_crypto;
 pub(crate) use names::Names;
 pub(crate) use port::{Port, Ports};
+pub(crate) use subject::subject_of;
 
 /// The earliest expiry among these certificates; `None` if none can be read.
 #[must_use]

@@ -137,6 +137,8 @@ true => format!("give {set:?} {replicas} replicas, with node {node:?}, whose own
 false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
 },
         M::DownloadSnapshot => "download a snapshot".into(),
+        M::ImportZnodes { count, clears: false } => format!("import {count} znodes"),
+        M::ImportZnodes { count, clears: true } => format!("replace the ZooKeeper tree by {count} imported znodes"),
         M::Restored { items, root } => format!("the cluster was restored from a snapshot, whose audit log had the checkpoint {items}:{root}"),
         M::LacksRole => "its user lacks the role `node` for the group".into(),
         M::ManagedDatabase => "it is a managed database, which has one shard".into(),

@@ -461,6 +461,10 @@ pub enum Message {
         is_added: bool,
         replicas: u32,
     },
+    ImportZnodes {
+        count: u64,
+        clears: bool,
+    },
 }
 
 /// How an attempt at a step of an operation ended.

@@ -16,6 +16,7 @@ mod replica;
 mod shard;
 mod status;
 mod stream;
+mod tree;
 
 use std::pin::Pin;
 
@@ -72,6 +73,7 @@ pub use status::{
     ServerStatus, VoterTiming, Warning,
 };
 pub use stream::{NodeDown, NodeUp, RequestDone, WatchGroups, WatchItem};
+pub use tree::{ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodeAcl, ZnodePage};
 
 /// The contract version that this build speaks as a client.
 pub const CONTRACT: quorate_types::ContractVersion = quorate_types::ContractVersion(1);
@@ -160,4 +162,5 @@ const NO_RECORD: &str = "this server keeps no record";
 const NO_TEAMS: &str = "this server knows no teams of nodes";
 const NO_REPLICAS: &str = "this server has no replica sets";
 const NO_SHARDS: &str = "this server has no shards";
+const NO_TREE: &str = "this server has no ZooKeeper tree";
 const TOO_OLD: &str = "this server is older than 0.3.0";

@@ -224,6 +224,15 @@ macro_rules! native_calls {
             /// Proves that an item is in the record, or that the record continues an earlier one.
             ProveRecord [Role(View), Other]
             fn prove_record(ProveRecord) -> RecordProof { refuse(NO_RECORD) }
+            /// This server's ZooKeeper port, and the size of the tree.
+            GetTreeStatus [Role(View), Read, Diagnosis]
+            fn get_tree_status() -> TreeStatus { refuse(NO_TREE) }
+            /// A page of the tree, whatever its ACLs say.
+            ListZnodes [Admin, Other]
+            fn list_znodes(ListZnodes) -> ZnodePage { refuse(NO_TREE) }
+            /// Adds znodes with their versions.
+            ImportZnodes [Admin, Other]
+            fn import_znodes(ImportZnodes) -> Done { refuse(NO_TREE) }
         }
     };
 }

@@ -19,6 +19,7 @@ mod shard;
 mod status;
 mod stream;
 mod tenure;
+mod tree;
 
 use prost::Message;
 use quorate_types::{ContractVersion, NAME_BYTES_MAX, RequestId};

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use quorate_server::config::ZooKeeperFile;
 use quorate_server::{ConfigFile, Server};
 use serde::Serialize;
 
@@ -19,6 +20,10 @@ pub(crate) struct DevArgs {
     /// Client port of the first server; the others are 10 and 20 higher. 0: any free ports.
     #[arg(long, default_value_t = quorate_server::config::CLIENT_PORT)]
     port: u16,
+    /// Also serve ZooKeeper's clients: the first server on this port, the others 10 and 20 higher.
+    /// 0: any free ports.
+    #[arg(long, value_name = "PORT", num_args = 0..=1, default_missing_value = "2181")]
+    zookeeper: Option<u16>,
     /// Log filter, as of `quorate server`.
     #[arg(long, value_name = "FILTER", default_value = LOG_FILTER)]
     log_filter: String,
@@ -28,6 +33,9 @@ pub(crate) struct DevArgs {
 struct Started<'a> {
     endpoints: &'a [String],
     data_dir: &'a std::path::Path,
+    /// The connection string.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zookeeper: Option<String>,
 }
 
 const SERVERS: u16 = 3;
@@ -68,6 +76,10 @@ impl DevArgs {
                 peer_listen: Some(format!("127.0.0.1:{peer}")),
                 initial_cluster: Some(cluster.clone()),
                 cluster_token: Some("dev".to_owned()),
+                zookeeper: ZooKeeperFile {
+                    listen: self.zookeeper_listen(n - 1),
+                    ..ZooKeeperFile::default()
+                },
                 // All three stop together, so a leader has no successor to wait for.
                 shutdown_timeout_ms: Some(100),
                 ..ConfigFile::default()
@@ -82,10 +94,14 @@ impl DevArgs {
             .iter()
             .map(|(client, _)| format!("http://127.0.0.1:{client}"))
             .collect();
+        let addresses = servers.iter().map(|server| server.zookeeper_address());
+        let addresses: Option<Vec<_>> = addresses.map(|at| Some(at?.to_string())).collect();
+        let zookeeper = addresses.map(|addresses| addresses.join(","));
         match context.format() {
             Format::Json => output::json_line(&Started {
                 endpoints: &endpoints,
                 data_dir: directory,
+                zookeeper,
             })?,
             Format::Table => {
                 output::line(format!(
@@ -93,6 +109,9 @@ impl DevArgs {
                     directory.display()
                 ))?;
                 output::line(format!("export QUORATE_ENDPOINTS={}", endpoints.join(",")))?;
+                if let Some(addresses) = zookeeper {
+                    output::line(format!("ZooKeeper's clients connect to {addresses}"))?;
+                }
                 output::line(format!("console: {}/ui", endpoints[0]))?;
                 output::line("quorate status   # in another terminal; Ctrl-C here stops them")?;
             }
@@ -104,6 +123,12 @@ impl DevArgs {
             server.shutdown().await;
         }
         code
+    }
+
+    fn zookeeper_listen(&self, server: u32) -> Option<String> {
+        let first = u32::from(self.zookeeper?);
+        let port = if first == 0 { 0 } else { first + 10 * server };
+        Some(format!("127.0.0.1:{port}"))
     }
 
     /// The client and peer port of each server. A data directory identifies its cluster by the peer

@@ -10,6 +10,7 @@ mod copy;
 mod follow;
 mod leases;
 mod sink;
+pub(super) mod zookeeper;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -54,12 +55,17 @@ enum Source {
     /// Copy the keys and leases of an etcd cluster, follow its changes, and cut over; or back.
     #[command(after_help = STEPS)]
     Etcd(EtcdArgs),
+    /// Copy the tree of a ZooKeeper ensemble with its versions, counters and ACLs, and verify it.
+    #[command(after_help = zookeeper::STEPS)]
+    Zookeeper(zookeeper::ZooKeeperArgs),
 }
 
 impl ImportArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let Source::Etcd(args) = &self.from;
-        args.run(context).await
+        match &self.from {
+            Source::Etcd(args) => args.run(context).await,
+            Source::Zookeeper(args) => args.run(context).await,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use futures_util::FutureExt;
 use futures_util::future::select_all;
-use quorate_server::config::{FoundWith, SnapshotFile, TimingFile, TlsFile};
+use quorate_server::config::{FoundWith, SnapshotFile, TimingFile, TlsFile, ZooKeeperFile};
 use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
@@ -132,6 +132,21 @@ pub(crate) struct ServerArgs {
     /// Cost of hashing a password, 4 to 31; each step doubles the work.
     #[arg(long, value_name = "COST", help_heading = "Key space")]
     bcrypt_cost: Option<u32>,
+    /// Address for ZooKeeper's clients, usually with port 2181 [default: none].
+    #[arg(long, value_name = "HOST:PORT", help_heading = "ZooKeeper")]
+    zookeeper_listen: Option<String>,
+    /// Speak TLS there, with the client port's certificates [default: if the client port does].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", help_heading = "ZooKeeper")]
+    zookeeper_tls: Option<bool>,
+    /// Under access control, the user of clients there that show no certificate.
+    #[arg(long, value_name = "NAME", help_heading = "ZooKeeper")]
+    zookeeper_user: Option<String>,
+    /// Size limit of a request, like `jute.maxbuffer`; at most 8 MiB [default: 1048575].
+    #[arg(long, value_name = "BYTES", help_heading = "ZooKeeper")]
+    zookeeper_request_bytes_max: Option<usize>,
+    /// Longest session timeout, like `maxSessionTimeout` [default: 40000].
+    #[arg(long, value_name = "MS", help_heading = "ZooKeeper")]
+    zookeeper_session_timeout_ms_max: Option<u64>,
     /// Highest feature level to which this server lets the cluster rise; the current level keeps a
     /// downgrade possible.
     #[arg(long, value_name = "LEVEL")]
@@ -231,6 +246,13 @@ impl ServerArgs {
             client_listen: self.client_listen,
             peer_listen: self.peer_listen,
             metrics_listen: self.metrics_listen,
+            zookeeper: ZooKeeperFile {
+                listen: self.zookeeper_listen,
+                tls: self.zookeeper_tls,
+                user: self.zookeeper_user,
+                request_bytes_max: self.zookeeper_request_bytes_max,
+                session_timeout_ms_max: self.zookeeper_session_timeout_ms_max,
+            },
             initial_cluster: self.initial_cluster,
             found_with: self.found_with,
             join: self.join,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_client::api::{Role, ServerStatus, VoterTiming, Warning};
+use quorate_client::api::{Role, ServerStatus, TreeStatus, VoterTiming, Warning};
 use quorate_client::{ApiErrorKind, ErrorKind};
 use quorate_text::AUTHENTICATION_FAILED;
 use quorate_types::{ClusterIdentity, GroupName, ReplicaId};
@@ -44,6 +44,9 @@ struct Asked {
     error: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<Warning>,
+    /// If it has the port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zookeeper: Option<TreeStatus>,
     /// Whether it is not of the cluster in `--cluster-identity`.
     #[serde(skip)]
     is_foreign: bool,
@@ -265,12 +268,17 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
         cluster_identity: None,
         error: None,
         warnings: Vec::new(),
+        zookeeper: None,
         is_foreign: matches!(&answer, Err(it) if it.api_kind() == Some(ApiErrorKind::OtherCluster)),
     };
     match answer {
         Ok(status) => {
-            // Servers before 0.3.0 do not know this call.
-            let warnings = tokio::time::timeout(timeout, client.warnings()).await;
+            // Older servers do not know these calls.
+            let (warnings, tree) = tokio::join!(
+                tokio::time::timeout(timeout, client.warnings()),
+                tokio::time::timeout(timeout, client.tree_status()),
+            );
+            asked.zookeeper = (tree.ok().and_then(Result::ok)).filter(|tree| tree.listen.is_some());
             asked.warnings = warnings.ok().and_then(Result::ok).unwrap_or_default();
             asked.status = Some(status);
             asked.cluster_identity = client.identity();
@@ -309,6 +317,21 @@ fn warning_lines(server: &Asked) -> impl Iterator<Item = String> {
         let line = |it: &Warning| format!("server {} ({}): {}", status.id, status.name, it.message);
         server.warnings.iter().map(line)
     })
+}
+
+fn zookeeper_line(servers: &[Asked]) -> Option<String> {
+    let ports = servers.iter();
+    let ports = ports.filter_map(|server| server.status.as_ref().zip(server.zookeeper.as_ref()));
+    let (_, tree) = ports.clone().max_by_key(|(status, _)| status.applied)?;
+    let connections =
+        ports.map(|(status, port)| format!("{} at {}", port.connections, status.name));
+    Some(format!(
+        "ZooKeeper: {} znodes, {} bytes, {} sessions; connections: {}",
+        tree.znodes,
+        tree.size_bytes,
+        tree.sessions,
+        Vec::from_iter(connections).join(", ")
+    ))
 }
 
 /// The most reliable view of the cluster: the leader's, else that of the most advanced server.
@@ -394,6 +417,7 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
             ))?;
         }
     }
+    output::lines(zookeeper_line(servers))?;
     for line in servers.iter().flat_map(warning_lines) {
         output::paragraph(line)?;
     }

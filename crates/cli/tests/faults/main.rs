@@ -45,6 +45,7 @@ mod shard_hosts;
 mod sick_nodes;
 mod silence;
 mod snapshots;
+mod zookeeper;
 
 /// How many servers, nodes, agents and databases all running tests may have together.
 const PROCESSES_MAX: usize = 45;

@@ -1,13 +1,17 @@
 //! The commands and the snapshot of feature level 4.
 
 use quorate_codec::{decode_snapshot, encode_snapshot};
-use quorate_coord::{Command, OperationCommand, ShardCommand, State};
+use quorate_coord::tree::{
+    Acl, Create, Id, ImportedZnode, PasswordHash, Perms, Stat, TreeCommand, Write, Zxid,
+};
+use quorate_coord::{Command, Envelope, OperationCommand, RequestKey, ShardCommand, State};
 use quorate_types::{
     ClusterIdentity, FeatureLevel, GroupName, Lag, OperationPacing, ReplicaReport, ShardKey,
 };
 
+use crate::commands::envelope;
 use crate::level3::{self, apply};
-use crate::values::{meta, node};
+use crate::values::{meta, node, session};
 use crate::{golden, hex, level2};
 
 const RAISE: Command = Command::RaiseFeatureLevel {
@@ -24,7 +28,95 @@ pub(crate) fn commands() -> Vec<Command> {
         IDENTIFY,
         report_lag(&level3::state()),
         start_settling(),
+        import_znodes(),
+        open_client(),
+        Command::Tree(TreeCommand::Resume {
+            session: session(),
+            generation: 2,
+            address: "10.0.0.8:40000".into(),
+        }),
+        write_znodes(),
     ]
+}
+
+fn import_znodes() -> Command {
+    let znode = ImportedZnode {
+        path: "/old".into(),
+        data: None,
+        acl: vec![Acl::anyone(Perms::ALL)],
+        stat: Stat {
+            czxid: Zxid(1),
+            mzxid: Zxid(2),
+            ctime_ms: 3,
+            mtime_ms: 4,
+            version: 5,
+            cversion: 6,
+            aversion: 7,
+            ephemeral_owner: 0,
+            data_length: 0,
+            children: 2,
+            pzxid: Zxid(8),
+        },
+    };
+    Command::Tree(TreeCommand::Import {
+        clears: true,
+        zxid: Zxid(1 << 32),
+        znodes: vec![znode],
+    })
+}
+
+fn open_client() -> Command {
+    Command::Tree(TreeCommand::Open {
+        timeout_ms: 30_000,
+        password: PasswordHash([9; 16]),
+        address: "10.0.0.7:40000".into(),
+    })
+}
+
+/// Each kind of write and of znode, and a transaction that fails.
+fn write_znodes() -> Command {
+    let create = |path, mode, ttl_ms| {
+        Write::Create(Create {
+            ttl_ms,
+            wants_stat: ttl_ms > 0,
+            ..Create::open(path, b"data", mode)
+        })
+    };
+    let (path, version) = (|| "/old".into(), -1);
+    let delete = Write::Delete {
+        path: "/container/gone".into(),
+        version,
+    };
+    let own = Acl {
+        perms: Perms::ALL,
+        id: Id::new("auth", ""),
+    };
+    let writes = vec![
+        create("/ephemeral", Create::EPHEMERAL_SEQUENTIAL, -1),
+        create("/ttl", Create::TTL, 60_000),
+        create("/container", Create::CONTAINER, -1),
+        create("/container/gone", Create::PERSISTENT, -1),
+        delete.clone(),
+        Write::SetData {
+            path: path(),
+            data: Some("new".into()),
+            version,
+        },
+        Write::SetAcl {
+            path: path(),
+            acl: vec![own],
+            version,
+        },
+        Write::Check {
+            path: path(),
+            version,
+        },
+    ];
+    Command::Tree(TreeCommand::Write {
+        identities: [Id::new("digest", "app:hash")].into(),
+        is_full: false,
+        txns: [writes, vec![delete]].into(),
+    })
 }
 
 /// The leader of the replica set in the state of level 3 says that it is cut off.
@@ -55,6 +147,17 @@ fn state() -> State {
     let lag = report_lag(&state);
     apply(&mut state, lag).unwrap();
     apply(&mut state, start_settling()).unwrap();
+    apply(&mut state, import_znodes()).unwrap();
+    apply(&mut state, open_client()).unwrap();
+    let id = state.tree().sessions().next().unwrap();
+    let (session, seq) = (state.session(id).unwrap().key, 1);
+    let write = Envelope {
+        request: RequestKey::Session { session, seq },
+        ..envelope(write_znodes())
+    };
+    let (last, term) = state.applied();
+    (state.apply(last.next(), term, &write, &mut Vec::new())).unwrap();
+    assert_eq!(state.tree().ephemeral_count(), 1);
     state
 }
 

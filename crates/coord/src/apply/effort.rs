@@ -86,6 +86,7 @@ impl State {
                 .asked_command(*change)
                 .map_or(1, |command| self.command_effort(command, enough)),
             Command::Shards(command) => command.effort(&self.shards),
+            Command::Tree(command) => command.effort(&self.tree),
             // A change of health concerns all groups that the node leads.
             Command::Operations(OperationCommand::Offer { node, .. })
                 if self.has(Rule::SickHoldersAreReplaced) =>
@@ -124,6 +125,7 @@ impl State {
     /// What the end or the revocation of a session changes.
     fn session_effort(&self, id: SessionId, enough: usize) -> usize {
         1 + self.groups.seat_size(id)
+            + self.tree.session_effort(id, enough)
             + sum_up_to(self.kv.lease_keys(id.0).map(|key| key_effort(key)), enough)
     }
 

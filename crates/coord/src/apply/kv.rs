@@ -49,7 +49,7 @@ impl State {
     }
 
     /// Refuses changes while some server's data are known to be corrupt.
-    fn check_open(&self) -> Result<(), KvError> {
+    pub(super) fn check_open(&self) -> Result<(), KvError> {
         if self.is_alarmed(AlarmKind::Corrupt) {
             return Err(KvError::Corrupt);
         }
@@ -184,7 +184,10 @@ impl State {
     ) -> Outcome {
         self.check_open()?;
         self.auth.check_lease(caller, id, &self.kv.lease_lookup())?;
-        let Some(session) = self.sessions.get(SessionId(id)) else {
+        // The client of a ZooKeeper session believes in it, so it cannot end at once.
+        let session = self.sessions.get(SessionId(id));
+        let Some(session) = session.filter(|session| self.tree.client(session.key.id).is_none())
+        else {
             return Err(KvError::LeaseNotFound { lease: id }.into());
         };
         if let Some(node) = &session.node {

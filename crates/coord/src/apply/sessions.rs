@@ -1,5 +1,7 @@
 //! The beginning and the end of a session, which concern all subsystems.
 
+use std::sync::Arc;
+
 use quorate_types::{Cause, Principal, SessionKey};
 
 use crate::access::owners::Name;
@@ -51,6 +53,9 @@ impl State {
             let id = session.key.id;
             // One key-value revision for each session that had keys, before any new election.
             self.kv.end_lease(id.0);
+            if self.tree.client(id).is_some() {
+                Arc::make_mut(&mut self.tree).end_session(id, self.cluster_time, cx.events);
+            }
             if let Some(node) = self.operations.agents().node_of(id) {
                 self.access
                     .renew_name(self.now(), Name::Agent(node.clone()));

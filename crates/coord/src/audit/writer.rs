@@ -17,6 +17,7 @@ use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::kv::{KvCaller, KvChange, KvStore};
 use crate::level::{Now, Rule};
 use crate::reply::{Outcome, Rejection};
+use crate::tree::{AUDIT_PREFIX, ChangeKind};
 
 /// About the most bytes of names in one item, so that it fits into a message.
 const NAME_BYTES_TOGETHER: usize = 3 * 1024 * 1024;
@@ -106,6 +107,22 @@ impl AuditWriter<'_> {
             is_deleted: matches!(change, KvChange::Delete { .. }),
         };
         changed.map(change).collect()
+    }
+
+    /// The changes of znodes that are recorded. Each is named like a key with [`AUDIT_PREFIX`].
+    fn changed_znodes(&self, events: &[Event]) -> impl Iterator<Item = ChangedKey> {
+        let is_marked = |path: &str| {
+            let prefixes = self.record.prefixes.iter();
+            let mut paths = prefixes.filter_map(|prefix| prefix.strip_prefix(AUDIT_PREFIX));
+            paths.any(|prefix| path.starts_with(prefix))
+        };
+        events.iter().filter_map(move |event| match event {
+            Event::TreeChanged(change) if is_marked(&change.path) => Some(ChangedKey {
+                key: format!("{AUDIT_PREFIX}{}", change.path).as_str().into(),
+                is_deleted: change.kind == ChangeKind::Deleted,
+            }),
+            _ => None,
+        })
     }
 
     /// Records what happened before the command. Any entry can bring a deadline about, so its user
@@ -200,7 +217,7 @@ impl AuditWriter<'_> {
         unordered.keys = found.keys.extract_if(.., is_of_group).collect();
         let is_own_key = matches!(
             envelope.command,
-            Command::Kv { .. } | Command::RevokeLease { .. }
+            Command::Kv { .. } | Command::RevokeLease { .. } | Command::Tree(_)
         );
         let is_order = matches!(found.changes.first(), Some(Change::Ordered { .. }));
         if is_own_key && !is_order && !found.keys.is_empty() {
@@ -251,10 +268,12 @@ impl AuditWriter<'_> {
         changes.append(&mut cx.notes.steps);
         let ended = cx.notes.ended.drain(..);
         changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
+        let mut keys = self.changed_keys(keys_begun);
+        keys.extend(self.changed_znodes(&cx.events[begun..end]));
         Noted {
             changes,
             moves: self.moves_in(&cx.events[begun..end]),
-            keys: self.changed_keys(keys_begun),
+            keys,
         }
     }
 

@@ -31,6 +31,7 @@ impl Command {
             Self::Overload(command) => command.needs(),
             Self::Divergences(command) => command.needs(),
             Self::Audit(command) => command.needs(),
+            Self::Tree(command) => command.needs(),
             Self::OpenSession { .. } => Needs::Contend,
             Self::CloseSession { session }
             | Self::Contend { session, .. }

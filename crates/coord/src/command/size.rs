@@ -89,6 +89,7 @@ impl Reply {
     pub fn size_bytes(&self) -> usize {
         match self {
             Reply::Kv { reply, .. } => FIXED_BYTES + reply.size_bytes(),
+            Reply::Tree(reply) => FIXED_BYTES + reply.size_bytes(),
             // A refusal names a group and is short.
             Reply::Partly { refused, .. } => FIXED_BYTES + refused.len() * 256,
             _ => FIXED_BYTES,
@@ -114,6 +115,7 @@ impl Command {
     pub fn heap_bytes(&self) -> usize {
         match self {
             Command::Kv { op, .. } => self.size_bytes() + op.txn_entries() * TXN_ENTRY_BYTES,
+            Command::Tree(command) => self.size_bytes() + command.step_count() * TXN_ENTRY_BYTES,
             _ => heap_bytes(self),
         }
     }
@@ -193,6 +195,7 @@ impl Command {
             Command::Overload(command) => command.size_bytes(),
             Command::Divergences(command) => command.size_bytes(),
             Command::Audit(command) => command.size_bytes(),
+            Command::Tree(command) => command.size_bytes(),
             Command::Identify { .. } => 16,
             Command::MemberKeys { keys } => keys.len() * 40,
             Command::Elected { votes, .. } => votes.len() * 72,

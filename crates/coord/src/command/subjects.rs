@@ -58,6 +58,7 @@ impl Command {
             Self::Overload(command) => command.audit().map(|(_, on)| on),
             Self::Divergences(command) => command.audit().map(|(_, on)| on),
             Self::Audit(command) => command.audit().map(|(_, on)| on),
+            Self::Tree(command) => command.audit().map(|(_, on)| on),
             Self::OpenSession { .. }
             | Self::CloseSession { .. }
             | Self::ExpireSessions { .. }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use quorate_types::{ClusterTime, RequestId};
+use quorate_types::{ClusterTime, RequestId, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::command::RequestKey;
@@ -161,6 +161,15 @@ impl SessionStore {
                 let age_ms = now.time.ms_since(dedup.entries[id].at);
                 self.may_have_forgotten_request(now, age_ms + DEDUP_KEPT_MS_MIN / 2)
             })
+    }
+
+    /// Uses up the next number of a live session's requests, and returns it. A session has one
+    /// request under way at most, so any that was sent before is refused from here on.
+    pub(crate) fn skip_request(&mut self, id: SessionId) -> u64 {
+        let session = Arc::make_mut(&mut self.by_id[&id]);
+        session.request_seq = session.request_seq.saturating_add(1);
+        session.request_outcome = None;
+        session.request_seq
     }
 
     /// The answer to a request that was applied before, or must not be applied. `None`: it is new.

@@ -7,6 +7,7 @@ use quorate_types::ClusterIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::state::State;
+use crate::tree::TreeStore;
 use crate::{groups, operations};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -14,6 +15,7 @@ pub(super) struct Level4 {
     identity: Option<ClusterIdentity>,
     groups: groups::stored::Level4Part,
     operations: operations::progress::Level4Part,
+    tree: Arc<TreeStore>,
 }
 
 impl Level4 {
@@ -22,11 +24,13 @@ impl Level4 {
             identity: state.identity,
             groups: state.groups.level4_part(),
             operations: state.operations.level4_part(),
+            tree: Arc::clone(&state.tree),
         }
     }
 
     pub(super) fn load(self, state: &mut State) {
         state.identity = self.identity;
+        state.tree = self.tree;
         state.groups.load_level4_part(self.groups);
         Arc::make_mut(&mut state.operations).load_level4_part(self.operations);
     }

@@ -42,7 +42,7 @@ impl State {
         self.kv.write_own(RECOVERED_KEYS_PREFIX, vec![change]);
     }
 
-    /// Raises revisions and change numbers by one epoch. To skip epochs, call this before
+    /// Raises revisions, change numbers and the zxid by one epoch. To skip epochs, call this before
     /// [`restored`](Self::restored): repeating that would forget the TTLs of the ended sessions.
     pub fn skip_epoch(&mut self) {
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
@@ -50,6 +50,9 @@ impl State {
         if self.has(Rule::RestoreRaisesAllNumbers) {
             self.auth.raise(RESTORE_RAISE);
             self.access.raise_change_numbers();
+        }
+        if self.has(Rule::Tree) {
+            Arc::make_mut(&mut self.tree).raise(RESTORE_RAISE);
         }
     }
 
@@ -68,7 +71,8 @@ impl State {
     /// The first state of a new cluster that continues from this one.
     ///
     /// Sessions without a node stay, with their keys; their TTL begins again when a leader is
-    /// elected. Sessions of nodes are over. No group has a leader until the longest TTL, stretched,
+    /// elected. Those of ZooKeeper's clients cannot be resumed, and end after that TTL.
+    /// Sessions of nodes are over. No group has a leader until the longest TTL, stretched,
     /// has passed in the new cluster's time.
     #[must_use]
     pub fn restored(mut self, restore: &Restore) -> Self {
@@ -87,6 +91,7 @@ impl State {
         self.operation_writer().expect_sessions();
         self.sessions.end_bound_sessions(&mut self.kv);
         self.sessions.forget_marks();
+        self.tree_writer().revoke_sessions();
         // These are about the old cluster's servers and tenures.
         self.alarms = Alarms::new();
         self.members = Arc::default();

@@ -1,12 +1,15 @@
 //! Hands out the subsystems: each store, and the readers and writers that join it with the stores
 //! below it. This file shows all that a subsystem can reach.
 
+use std::sync::Arc;
+
 use quorate_types::{ClusterMode, GroupName, NodeName, SessionId};
 
 use crate::access::{AccessStore, AccessWriter, Roles};
 use crate::audit::RecordStore;
 use crate::audit::orders::AuditReader;
 use crate::audit::writer::AuditWriter;
+use crate::command::AlarmKind;
 use crate::divergences::DivergenceStore;
 use crate::groups::group::Group;
 use crate::groups::{GroupReader, GroupStore, GroupWriter};
@@ -19,6 +22,7 @@ use crate::policy::Policy;
 use crate::sessions::{Node, Session, SessionStore};
 use crate::shards::{ShardReader, ShardStore, ShardWriter};
 use crate::state::State;
+use crate::tree::{TreeStore, TreeWriter};
 
 impl State {
     /// Sessions, their nodes, and recent requests.
@@ -73,6 +77,27 @@ impl State {
     #[must_use]
     pub fn divergences(&self) -> &DivergenceStore {
         &self.divergences
+    }
+
+    /// The tree of ZooKeeper's protocol.
+    #[must_use]
+    pub fn tree(&self) -> &TreeStore {
+        &self.tree
+    }
+
+    /// The bytes of keys and znodes, which share the quota.
+    #[must_use]
+    pub fn data_bytes(&self) -> u64 {
+        self.kv.size_bytes() + self.tree.size_bytes()
+    }
+
+    pub(crate) fn tree_writer(&mut self) -> TreeWriter<'_> {
+        TreeWriter {
+            is_full: self.is_alarmed(AlarmKind::NoSpace),
+            now: self.now(),
+            tree: Arc::make_mut(&mut self.tree),
+            sessions: &mut self.sessions,
+        }
     }
 
     /// A group.

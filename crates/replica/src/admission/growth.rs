@@ -1,6 +1,7 @@
 //! Which commands are refused while memory is short (docs/guides/memory.md).
 
 use quorate_coord::kv::{AuthChange, KvOp};
+use quorate_coord::tree::{TreeCommand, Write};
 use quorate_coord::{AccessChange, Command, OperationCommand, ShardCommand, State};
 use quorate_types::{ReplicaReport, ShardOrder};
 
@@ -35,6 +36,11 @@ impl Growth {
                 Self::Data,
                 puts(op) || is_bulk || op.txn_entries() > FLAT_ENTRIES_MAX,
             ),
+            Command::Tree(TreeCommand::Write { txns, .. }) => {
+                let adds =
+                    |write: &Write| matches!(write, Write::Create(_) | Write::SetData { .. });
+                (Self::Data, txns.iter().flatten().any(adds))
+            }
             Command::Auth { change, .. } => (Self::Data, adds_rights(change)),
             Command::Access { change } => {
                 (Self::Data, matches!(change, AccessChange::Grant { .. }))
@@ -56,11 +62,13 @@ impl Growth {
             },
             Command::CreateShards { .. }
             | Command::GrantLease { .. }
+            | Command::Tree(TreeCommand::Import { .. })
             | Command::StartOperation { .. }
             | Command::Operations(
                 OperationCommand::Start(_) | OperationCommand::StartSettling(..),
             ) => (Self::Data, true),
             Command::OpenSession { .. }
+            | Command::Tree(TreeCommand::Open { .. })
             | Command::Contend { .. }
             | Command::OfferSteps { .. }
             | Command::Shards(ShardCommand::HostReplicas { .. }) => (Self::Contenders, true),
@@ -105,6 +113,7 @@ impl Growth {
             | Command::Operations(_)
             | Command::Names(_)
             | Command::Overload(_)
+            | Command::Tree(TreeCommand::Resume { .. })
             | Command::Audit(_) => (Self::None, false),
         };
         match applies {

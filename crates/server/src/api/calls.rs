@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_coord::kv::KvOp;
+use quorate_coord::tree::TreeCommand;
 use quorate_coord::{Command, State};
 use quorate_heap::{BUFFER_BYTES_MIN, uncharged};
 use quorate_replica::admission::{Class, WriteCost};
@@ -152,7 +153,9 @@ impl Calls {
         };
         let user = sharer(user, &proposal.principal);
         let is_release = releases(&proposal.command, &version.state);
-        if cost.class != Class::VitalWrites && !is_release {
+        // The ZooKeeper port counts each request, since one command holds many.
+        let is_counted = matches!(proposal.command, Command::Tree(TreeCommand::Write { .. }));
+        if cost.class != Class::VitalWrites && !is_release && !is_counted {
             self.admission
                 .check_rate(origin, &version.state, user.as_str())?;
         }

@@ -172,6 +172,7 @@ pub(super) fn request_done(
             | coord::Reply::Alarmed { .. }
             | coord::Reply::AuthChanged { .. }
             | coord::Reply::Decided { .. }
+            | coord::Reply::Tree(_)
             | coord::Reply::OperationStarted { .. }),
         ) => Err(unexpected(&reply)),
         Err(rejection) => Err(super::refusal::of_rejection(&rejection)),

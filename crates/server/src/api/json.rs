@@ -8,6 +8,7 @@ mod cache;
 mod groups;
 mod lists;
 mod overview;
+mod tree;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -153,6 +154,7 @@ impl Ask {
             "approvals" => self.approvals().await,
             "divergences" => self.divergences().await,
             "audit" => self.audit().await,
+            "tree" => self.tree(),
             "history" => Ok(json!(
                 self.api
                     .history_report(&self.caller.principal, self.query.since_ms)?

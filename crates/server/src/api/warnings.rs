@@ -60,7 +60,24 @@ pub(crate) fn of_server(api: &super::ApiState, status: &Status) -> Vec<Warning> 
             .then(|| Warning::new("trace_export_fails", no_traces.to_owned())),
     ];
     let links = super::links::warnings(api, status);
-    warnings.into_iter().flatten().chain(links).collect()
+    let warnings = warnings.into_iter().flatten().chain(links);
+    warnings.chain(of_zookeeper(api)).collect()
+}
+
+fn of_zookeeper(api: &super::ApiState) -> Vec<Warning> {
+    let Some(port) = &api.zookeeper else {
+        return Vec::new();
+    };
+    let full = "its quota is used up, so ZooKeeper's clients cannot add data: delete znodes, compact the key space, or raise `quota_backend_bytes`";
+    let warnings = [
+        crate::zookeeper::is_full(api, &api.publisher.version().state)
+            .then(|| Warning::new("zookeeper_full", full.to_owned())),
+        port.recent_refusal().map(|why| {
+            let message = format!("it has turned away a ZooKeeper client at {why}");
+            Warning::new("zookeeper_refused", message)
+        }),
+    ];
+    warnings.into_iter().flatten().collect()
 }
 
 /// Like [`of_server`], with the problems that `quorate status` takes from the status itself.

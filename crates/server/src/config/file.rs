@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     CLIENT_PORT, ConfigError, FoundWith, KeySpaceConfig, PEER_PORT, ServerConfig, SnapshotConfig,
-    TlsFiles, key_space, parse_initial_cluster,
+    TlsFiles, ZooKeeperFile, key_space, parse_initial_cluster,
 };
 
 /// The content of a configuration file, or the same settings from flags and the environment.
@@ -30,6 +30,9 @@ pub struct ConfigFile {
     pub peer_listen: Option<String>,
     /// Additional `host:port` for `/metrics` and probes, without TLS. Default: none.
     pub metrics_listen: Option<String>,
+    /// The port for ZooKeeper's clients.
+    #[serde(skip_serializing_if = "ZooKeeperFile::is_empty")]
+    pub zookeeper: ZooKeeperFile,
     /// `name=host:2380,...`: every founding member, this one included.
     pub initial_cluster: Option<String>,
     /// `all` or `majority`: how many of them it takes to found the cluster. Default: `majority`.
@@ -168,6 +171,7 @@ impl ConfigFile {
             client_listen: over.client_listen.or(self.client_listen),
             peer_listen: over.peer_listen.or(self.peer_listen),
             metrics_listen: over.metrics_listen.or(self.metrics_listen),
+            zookeeper: self.zookeeper.overlaid_by(over.zookeeper),
             initial_cluster: over.initial_cluster.or(self.initial_cluster),
             found_with: over.found_with.or(self.found_with),
             join: over.join.or(self.join),
@@ -214,7 +218,7 @@ impl ConfigFile {
             way_out: "name a directory for this member alone",
         })?;
         let ms = |given: Option<u64>, default| Duration::from_millis(given.unwrap_or(default));
-        let config = ServerConfig {
+        let mut config = ServerConfig {
             name,
             id: self.id.map(ReplicaId),
             data_dir,
@@ -224,6 +228,7 @@ impl ConfigFile {
                 .metrics_listen
                 .map(|text| resolve_address("metrics_listen", text))
                 .transpose()?,
+            zookeeper: None,
             initial_cluster: parse_initial_cluster(
                 self.initial_cluster.as_deref().unwrap_or_default(),
             )?,
@@ -280,6 +285,7 @@ impl ConfigFile {
             log_filter: self.log_filter.unwrap_or_else(|| "info".to_owned()),
         };
         config.check()?;
+        config.zookeeper = self.zookeeper.resolve(&config)?;
         Ok(config)
     }
 }
@@ -295,7 +301,10 @@ fn listen(
     resolve_address(field, text)
 }
 
-fn resolve_address(field: &'static str, text: String) -> Result<SocketAddr, ConfigError> {
+pub(super) fn resolve_address(
+    field: &'static str,
+    text: String,
+) -> Result<SocketAddr, ConfigError> {
     if let Ok(address) = text.parse() {
         return Ok(address);
     }

@@ -57,6 +57,11 @@ impl From<&ServerConfig> for ConfigFile {
             client_listen: Some(config.client_listen.to_string()),
             peer_listen: Some(config.peer_listen.to_string()),
             metrics_listen: config.metrics_listen.map(|address| address.to_string()),
+            zookeeper: config
+                .zookeeper
+                .as_ref()
+                .map(Into::into)
+                .unwrap_or_default(),
             initial_cluster: list(&members),
             found_with: Some(config.found_with),
             join: list(&config.join),

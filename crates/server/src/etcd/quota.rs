@@ -51,7 +51,7 @@ impl Etcd {
         let Some(max) = self.quota.bytes_max else {
             return Ok(());
         };
-        let found = self.api.publisher.version().state.kv().size_bytes();
+        let found = self.api.publisher.version().state.data_bytes();
         if cost == 0 || found + cost as u64 <= max {
             return Ok(());
         }

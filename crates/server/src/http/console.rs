@@ -47,6 +47,7 @@ pub(super) fn routes() -> Router {
         "views/groups.js",
         "views/shards.js",
         "views/work.js",
+        "views/tree.js",
         "views/audit.js"
     );
     pages

@@ -20,7 +20,7 @@ const GRACE: Duration = Duration::from_millis(150);
 /// time would fill the processors with handshakes that never finish.
 const HANDSHAKE_GRACE: Duration = Duration::from_millis(500);
 
-pub(super) struct Slots {
+pub(crate) struct Slots {
     free: Arc<Semaphore>,
     open: Gauge,
     /// Connections without a vital call, by serial number: when the grace of each ends, and the
@@ -29,7 +29,7 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    pub(super) fn new(count: usize, open: Gauge) -> Arc<Self> {
+    pub(crate) fn new(count: usize, open: Gauge) -> Arc<Self> {
         Arc::new(Self {
             free: Arc::new(Semaphore::new(count)),
             open,
@@ -42,12 +42,12 @@ impl Slots {
     }
 
     /// Without memory, no more than a few hundred connections without vital calls get in.
-    pub(super) fn is_full(&self, lacks_memory: bool) -> bool {
+    pub(crate) fn is_full(&self, lacks_memory: bool) -> bool {
         self.free.available_permits() == 0 || (lacks_memory && self.lock().len() >= 2 * RECENT)
     }
 
     /// Closes one connection, unless all have made vital calls. Returns whether it did.
-    pub(super) async fn evict(&self) -> bool {
+    pub(crate) async fn evict(&self) -> bool {
         loop {
             let recent = |(serial, (end, _)): (&u64, &(Instant, _))| (*end, *serial);
             let victim = self.lock().iter().rev().take(RECENT).map(recent).min();
@@ -67,7 +67,7 @@ impl Slots {
     }
 
     /// Waits for a free slot. `evicted` is cancelled when the connection has to close.
-    pub(super) async fn take(
+    pub(crate) async fn take(
         self: &Arc<Self>,
         serial: u64,
         evicted: CancellationToken,
@@ -83,7 +83,7 @@ impl Slots {
     }
 }
 
-pub(super) struct Slot {
+pub(crate) struct Slot {
     slots: Arc<Slots>,
     serial: u64,
     _permit: OwnedSemaphorePermit,
@@ -91,7 +91,7 @@ pub(super) struct Slot {
 
 impl Slot {
     /// Gives the connection time for a TLS handshake, and starts its grace anew after that.
-    pub(super) async fn during_handshake<T>(&self, handshake: impl Future<Output = T>) -> T {
+    pub(crate) async fn during_handshake<T>(&self, handshake: impl Future<Output = T>) -> T {
         self.set_grace(HANDSHAKE_GRACE);
         let done = handshake.await;
         self.set_grace(GRACE);
@@ -105,7 +105,7 @@ impl Slot {
     }
 
     /// Exempts the connection from eviction.
-    pub(super) fn protect(&self) {
+    pub(crate) fn protect(&self) {
         self.slots.lock().remove(&self.serial);
     }
 }

@@ -14,6 +14,7 @@ use quorate_storage::{FileLog, OsDisk, RecordFolder, SnapshotStore};
 use quorate_types::Term;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Notify, oneshot, watch};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{CALL_TIMEOUT, Listeners, RunningServer, StartError};
 use crate::admission::cgroup::cgroup_limit;
@@ -47,6 +48,7 @@ use crate::threads::watchdog::{self, Watched};
 use crate::threads::{apply, planner, record, scrub, snapshot, writer};
 use crate::tls::Ports;
 use crate::traces::Traces;
+use crate::zookeeper::{self, ZooKeeperPort};
 use crate::{clock, probes, upkeep};
 
 const CALLS_MAX: usize = 65_536;
@@ -104,7 +106,7 @@ pub(super) fn start(
     // From here on, dropping `running` stops everything, even on an early return.
     let runtime = running.runtime.as_ref().expect("it has just started");
     let _inside = runtime.enter();
-    let (api, limits) = (Arc::clone(&parts.api), PortLimits::of(open_files_max()));
+    let (api, mut limits) = (Arc::clone(&parts.api), PortLimits::of(open_files_max()));
     serve_peers(parts, into_tokio(listeners.peer)?, limits.handshakes);
     let listener = into_tokio(listeners.client)?;
     let etcd = spawn_tasks(config, &api, Arc::clone(&running.refresh));
@@ -138,6 +140,21 @@ pub(super) fn start(
             full_at: Arc::default(),
             metrics: Arc::clone(&api.metrics),
         }));
+    }
+    if let Some(port) = api.zookeeper.clone() {
+        let address = port.config.listen;
+        let bound = http::limits::listen(address).map_err(|source| StartError::Listen {
+            whom: "ZooKeeper's clients",
+            address,
+            field: "zookeeper.listen",
+            source,
+        })?;
+        running.zookeeper_address = bound.local_addr().ok();
+        // The two ports share the file descriptors.
+        limits.clients /= 2;
+        let listener = into_tokio(bound)?;
+        let serving = zookeeper::serve_forever(Arc::clone(&api), port, listener, limits.clients);
+        running.zookeeper = Some(AbortOnDropHandle::new(tokio::spawn(serving)));
     }
     running.clients = Some(Clients::serve(ClientListener {
         listener,
@@ -278,6 +295,8 @@ fn assemble(
         clients: None,
         probes: None,
         metrics_address: None,
+        zookeeper: None,
+        zookeeper_address: None,
         refresh: Arc::new(Notify::new()),
         scrub: Some(workers.scrub),
         traces: shared.traces,
@@ -425,6 +444,8 @@ impl Shared {
             publisher: publisher(),
             node_hub,
             kv_hub,
+            zookeeper: config.zookeeper.clone().map(ZooKeeperPort::new),
+            quota_bytes: config.key_space.quota_bytes,
             role,
             metrics: metrics(),
             peers: Arc::clone(&self.peers),

@@ -96,6 +96,7 @@ impl Cluster {
                 client_listen: listeners.client.local_addr().unwrap(),
                 peer_listen: listeners.peer.local_addr().unwrap(),
                 metrics_listen: None,
+                zookeeper: None,
                 initial_cluster: members.clone(),
                 found_with: quorate_server::config::FoundWith::Majority,
                 join: Vec::new(),

@@ -264,6 +264,8 @@ impl Step<'_> {
             | Command::Divergences(_)
             | Command::Audit(_)
             | Command::Names(_) => None,
+            // Only the world `zookeeper` sends these, and its clients judge them.
+            Command::Tree(_) => None,
             Command::CreateShards { set, count, .. } => {
                 let shards = after
                     .shard_reader()
@@ -554,6 +556,9 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
         Rejection::NotEligible { .. }
         | Rejection::MayNotReport { .. }
         | Rejection::Kv(_)
+        | Rejection::TreeSessionMoved
+        | Rejection::TreeInUse { .. }
+        | Rejection::CannotImport { .. }
         | Rejection::Denied { .. }
         | Rejection::NotGranted { .. }
         | Rejection::NoAdmin

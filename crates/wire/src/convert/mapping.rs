@@ -106,7 +106,7 @@ macro_rules! unchanged {
         }
     )+};
 }
-unchanged!(bool, i32, u32, u64, String);
+unchanged!(bool, i32, i64, u8, u32, u64, String);
 
 macro_rules! newtypes {
     ($integer:ty: $($name:ident),+) => {$(

@@ -2156,6 +2156,73 @@ impl LearnerStanding {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ZnodeAcl {
+    #[prost(int32, tag = "1")]
+    pub perms: i32,
+    #[prost(string, tag = "2")]
+    pub scheme: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub id: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Znode {
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(bytes = "vec", optional, tag = "2")]
+    pub data: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    #[prost(message, repeated, tag = "3")]
+    pub acl: ::prost::alloc::vec::Vec<ZnodeAcl>,
+    #[prost(int64, tag = "4")]
+    pub czxid: i64,
+    #[prost(int64, tag = "5")]
+    pub mzxid: i64,
+    #[prost(int64, tag = "6")]
+    pub pzxid: i64,
+    #[prost(int64, tag = "7")]
+    pub ctime_ms: i64,
+    #[prost(int64, tag = "8")]
+    pub mtime_ms: i64,
+    #[prost(int32, tag = "9")]
+    pub version: i32,
+    #[prost(int32, tag = "10")]
+    pub aversion: i32,
+    #[prost(int32, tag = "11")]
+    pub children_created: i32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TreeStatusRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TreeStatusReply {
+    #[prost(string, tag = "1")]
+    pub listen: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub connections: u64,
+    #[prost(uint64, tag = "3")]
+    pub watches: u64,
+    #[prost(uint64, tag = "4")]
+    pub sessions: u64,
+    #[prost(uint64, tag = "5")]
+    pub znodes: u64,
+    #[prost(uint64, tag = "6")]
+    pub size_bytes: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListZnodesRequest {
+    #[prost(string, tag = "1")]
+    pub after: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListZnodesReply {
+    #[prost(int64, tag = "1")]
+    pub zxid: i64,
+    #[prost(message, repeated, tag = "2")]
+    pub znodes: ::prost::alloc::vec::Vec<Znode>,
+    #[prost(string, tag = "3")]
+    pub next: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "4")]
+    pub sessions: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchGroupsRequest {
     #[prost(string, tag = "1")]
     pub prefix: ::prost::alloc::string::String,
@@ -3089,6 +3156,17 @@ pub mod end_step_request {
         #[prost(string, tag = "8")]
         NeedsOperator(::prost::alloc::string::String),
     }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ImportZnodesRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(bool, tag = "2")]
+    pub clears: bool,
+    #[prost(int64, tag = "3")]
+    pub zxid: i64,
+    #[prost(message, repeated, tag = "4")]
+    pub znodes: ::prost::alloc::vec::Vec<Znode>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

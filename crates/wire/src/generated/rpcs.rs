@@ -58,6 +58,9 @@ pub enum Native {
     ListDivergences,
     ReportTail,
     SteerDivergence,
+    GetTreeStatus,
+    ListZnodes,
+    ImportZnodes,
     StartPacedOperation,
     DescribeOperations,
     CancelOperation,
@@ -127,6 +130,9 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::ListDivergences, "/quorate.v1.Quorate/ListDivergences", false, false),
     Rpc::new(Native::ReportTail, "/quorate.v1.Quorate/ReportTail", false, false),
     Rpc::new(Native::SteerDivergence, "/quorate.v1.Quorate/SteerDivergence", false, false),
+    Rpc::new(Native::GetTreeStatus, "/quorate.v1.Quorate/GetTreeStatus", false, false),
+    Rpc::new(Native::ListZnodes, "/quorate.v1.Quorate/ListZnodes", false, false),
+    Rpc::new(Native::ImportZnodes, "/quorate.v1.Quorate/ImportZnodes", false, false),
     Rpc::new(Native::StartPacedOperation, "/quorate.v1.Quorate/StartPacedOperation", false, false),
     Rpc::new(Native::DescribeOperations, "/quorate.v1.Quorate/DescribeOperations", false, false),
     Rpc::new(Native::CancelOperation, "/quorate.v1.Quorate/CancelOperation", false, false),
@@ -299,6 +305,9 @@ pub(crate) mod request {
     pub(crate) type ListDivergences = crate::proto::ListDivergencesRequest;
     pub(crate) type ReportTail = crate::proto::ReportTailRequest;
     pub(crate) type SteerDivergence = crate::proto::SteerDivergenceRequest;
+    pub(crate) type GetTreeStatus = crate::proto::TreeStatusRequest;
+    pub(crate) type ListZnodes = crate::proto::ListZnodesRequest;
+    pub(crate) type ImportZnodes = crate::proto::ImportZnodesRequest;
     pub(crate) type StartPacedOperation = crate::proto::StartPacedOperationRequest;
     pub(crate) type DescribeOperations = crate::proto::ListOperationsRequest;
     pub(crate) type CancelOperation = crate::proto::CancelOperationRequest;
@@ -368,6 +377,9 @@ pub(crate) mod reply {
     pub(crate) type ListDivergences = crate::proto::ListDivergencesReply;
     pub(crate) type ReportTail = crate::proto::MutationReply;
     pub(crate) type SteerDivergence = crate::proto::MutationReply;
+    pub(crate) type GetTreeStatus = crate::proto::TreeStatusReply;
+    pub(crate) type ListZnodes = crate::proto::ListZnodesReply;
+    pub(crate) type ImportZnodes = crate::proto::MutationReply;
     pub(crate) type StartPacedOperation = crate::proto::StartOperationReply;
     pub(crate) type DescribeOperations = crate::proto::DescribeOperationsReply;
     pub(crate) type CancelOperation = crate::proto::MutationReply;

@@ -1,0 +1,47 @@
+//! Calls around the tree of ZooKeeper's protocol.
+
+use quorate_wire::ApiClient;
+use quorate_wire::api::{Done, ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodePage};
+
+use super::Client;
+use crate::error::Error;
+
+impl Client {
+    /// One server's ZooKeeper port, and the size of the tree.
+    ///
+    /// # Errors
+    /// `Retry`: no server answers. `Invalid`: the server is older than 0.4.0.
+    pub async fn tree_status(&self) -> Result<TreeStatus, Error> {
+        self.read_with("read the tree's status", |api, timeout| async move {
+            api.get_tree_status(timeout).await
+        })
+        .await
+    }
+
+    /// A page of the znodes that are not ephemeral, whatever their ACLs say.
+    ///
+    /// # Errors
+    /// `Denied`: the caller is no administrator.
+    pub async fn list_znodes(&self, after: Option<String>) -> Result<ZnodePage, Error> {
+        let request = ListZnodes::new(after);
+        self.read("list znodes", ApiClient::list_znodes, request)
+            .await
+    }
+
+    /// Adds znodes with their versions, after deleting all others if `clears`. The tree's zxid
+    /// rises to `zxid`.
+    ///
+    /// # Errors
+    /// `Denied`: the caller is no administrator. `Invalid`: a znode exists, lacks its parent, or has
+    /// an ACL that is not supported. It also fails while a ZooKeeper client has a session.
+    pub async fn import_znodes(
+        &self,
+        clears: bool,
+        zxid: i64,
+        znodes: &[Znode],
+    ) -> Result<Done, Error> {
+        let request = |mutation| ImportZnodes::new(mutation, clears, zxid, znodes.to_vec());
+        self.change("import znodes", ApiClient::import_znodes, request)
+            .await
+    }
+}

@@ -1,0 +1,125 @@
+//! The tree of ZooKeeper's protocol, for operators: its status, and copies in both directions.
+
+use quorate_coord::Command;
+use quorate_coord::tree::{self, Acl, Id, ImportedZnode, Perms, Stat, TreeCommand, Zxid};
+use quorate_replica::admission::Use;
+use quorate_types::Action;
+use quorate_wire::api::{
+    ApiError, Done, Freshness, ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodeAcl, ZnodePage,
+};
+
+use super::{ApiState, Caller, refusal};
+
+/// A page ends with the znode that reaches this size.
+const PAGE_BYTES: usize = 256 << 10;
+
+fn exported(path: String, znode: &tree::Znode) -> Znode {
+    let entry = |Acl { perms, id }: &Acl| {
+        ZnodeAcl::new(perms.0, id.scheme.to_string(), id.name.to_string())
+    };
+    let stat = znode.stat();
+    Znode::new(
+        path,
+        znode.data.as_deref().map(<[u8]>::to_vec),
+        znode.acl.iter().map(entry).collect(),
+        stat.czxid.0,
+        stat.mzxid.0,
+        stat.pzxid.0,
+        stat.ctime_ms,
+        stat.mtime_ms,
+        stat.version,
+        stat.aversion,
+        stat.children_created(),
+    )
+}
+
+fn imported(znode: Znode) -> ImportedZnode {
+    let entry = |entry: &ZnodeAcl| Acl {
+        perms: Perms(entry.perms),
+        id: Id::new(&entry.scheme, &entry.id),
+    };
+    ImportedZnode {
+        path: znode.path.into(),
+        data: znode.data.map(Into::into),
+        acl: znode.acl.iter().map(entry).collect(),
+        stat: Stat {
+            czxid: Zxid(znode.czxid),
+            mzxid: Zxid(znode.mzxid),
+            pzxid: Zxid(znode.pzxid),
+            ctime_ms: znode.ctime_ms,
+            mtime_ms: znode.mtime_ms,
+            version: znode.version,
+            cversion: znode.children_created.wrapping_mul(2),
+            aversion: znode.aversion,
+            ..Stat::default()
+        },
+    }
+}
+
+impl ApiState {
+    /// Answers without a quorum, like the other parts of `quorate status`.
+    pub(super) async fn get_tree_status(&self, _: &Caller) -> Result<TreeStatus, ApiError> {
+        let (version, port) = (self.publisher.version(), self.zookeeper.as_ref());
+        let (connections, watches) = port.map(|port| port.usage()).unwrap_or_default();
+        let tree = version.state.tree();
+        Ok(TreeStatus::new(
+            port.map(|port| port.config.listen.to_string()),
+            connections as u64,
+            watches as u64,
+            tree.sessions().len() as u64,
+            tree.count() as u64,
+            tree.size_bytes(),
+        ))
+    }
+
+    /// Only for administrators, since it ignores ACLs and shows their hashes.
+    pub(super) async fn list_znodes(
+        &self,
+        caller: &Caller,
+        request: ListZnodes,
+    ) -> Result<ZnodePage, ApiError> {
+        let read = self.read(caller, Freshness::default(), Action::ChangeAccess, Some(""));
+        let version = read.await?;
+        let _permit = self.admit_list(caller).await?;
+        let tree = version.state.tree();
+        let (mut znodes, mut bytes, mut next) = (Vec::new(), 0, None);
+        for (path, znode) in tree.znodes_after(request.after.as_deref()) {
+            if znode.owner().is_none() {
+                let znode = exported(path, znode);
+                bytes += znode.size_bytes();
+                next = (bytes >= PAGE_BYTES).then(|| znode.path.clone());
+                znodes.push(znode);
+            }
+            if next.is_some() {
+                break;
+            }
+        }
+        (self.calls.admission.check(Use::Answer(bytes))).map_err(refusal::of)?;
+        let sessions = tree.sessions().len() as u64;
+        Ok(ZnodePage::new(tree.zxid().0, znodes, next, sessions))
+    }
+
+    pub(super) async fn import_znodes(
+        &self,
+        caller: &Caller,
+        request: ImportZnodes,
+    ) -> Result<Done, ApiError> {
+        let bytes: usize = request.znodes.iter().map(Znode::size_bytes).sum();
+        let state = &self.publisher.version().state;
+        let kept = match request.clears {
+            true => state.kv().size_bytes(),
+            false => state.data_bytes(),
+        };
+        if let Some(max) = self.quota_bytes.filter(|max| kept + bytes as u64 > *max) {
+            return Err(ApiError::invalid(format!(
+                "the znodes exceed the quota of {max} bytes: raise `quota_backend_bytes`"
+            )));
+        }
+        let command = Command::Tree(TreeCommand::Import {
+            clears: request.clears,
+            zxid: Zxid(request.zxid),
+            znodes: request.znodes.into_iter().map(imported).collect(),
+        });
+        self.done(caller, request.mutation, command).await
+    }
+}

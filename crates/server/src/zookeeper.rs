@@ -1,0 +1,192 @@
+//! The port for ZooKeeper's clients: sockets, TLS and admission around [`quorate_zookeeper`], which
+//! decides everything about the protocol (docs/internals/zookeeper.md).
+
+mod hub;
+mod socket;
+mod words;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwapOption;
+use quorate_coord::{Rejection, State};
+use quorate_replica::admission::Use;
+use quorate_types::Principal;
+use quorate_zookeeper::wire::Malformed;
+use quorate_zookeeper::{Closed, ConnectionId, Peer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use self::hub::Hub;
+use self::socket::{Accepted, Ended};
+use crate::admission::footprint::Footprint;
+use crate::api::ApiState;
+use crate::config::ZooKeeperConfig;
+use crate::http::pacer::yield_to_ready;
+use crate::http::slots::{Slot, Slots};
+use crate::throttle::Throttle;
+use crate::tls::{Names, anonymous, subject_of};
+
+const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long `quorate status` names a client that was turned away.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
+
+/// What the port's connections share. The rest of the server reads it for status and metrics.
+pub(crate) struct ZooKeeperPort {
+    pub(crate) config: ZooKeeperConfig,
+    hub: Hub,
+    /// The last client that was turned away for a reason that reconnecting does not cure.
+    refusal: ArcSwapOption<(Instant, String)>,
+    warnings: Throttle,
+}
+
+impl ZooKeeperPort {
+    pub(crate) fn new(config: ZooKeeperConfig) -> Arc<Self> {
+        Arc::new(Self {
+            config,
+            hub: Hub::default(),
+            refusal: ArcSwapOption::empty(),
+            warnings: Throttle::default(),
+        })
+    }
+
+    /// How many connections have a session, and how many paths they watch.
+    pub(crate) fn usage(&self) -> (usize, usize) {
+        self.hub.usage()
+    }
+
+    /// Why a client was recently turned away.
+    pub(crate) fn recent_refusal(&self) -> Option<String> {
+        let refusal = self.refusal.load_full()?;
+        (refusal.0.elapsed() < REFUSAL_SHOWN).then(|| refusal.1.clone())
+    }
+
+    /// The protocol cannot say why a connection is closed, so the log and `quorate status` do.
+    fn note_end(&self, api: &ApiState, address: SocketAddr, user: &Principal, ended: &Ended) {
+        let way_out = match ended {
+            Ended::Protocol(Closed::Rejected(rejection)) => match **rejection {
+                Rejection::Denied { .. } => {
+                    api.note_denied(user, "a connection to the ZooKeeper port");
+                    "; see docs/guides/zookeeper.md#access-control"
+                }
+                _ => "",
+            },
+            Ended::Protocol(Closed::Malformed(Malformed::TooLarge { .. })) => {
+                "; raise `zookeeper.request_bytes_max`, or check that both sides agree on TLS"
+            }
+            Ended::Protocol(
+                Closed::AheadOfTree { .. }
+                | Closed::Unsupported(_)
+                | Closed::Unanswered(Some(quorate_replica::Refusal::FeatureLevel { .. })),
+            ) => "",
+            Ended::Protocol(Closed::Unanswered(_) | Closed::MissedEvents) | Ended::NoMemory => {
+                api.metrics.zookeeper_dropped.increment(1);
+                if self.warnings.allows() {
+                    tracing::warn!(%address, error = %ended, "closed a ZooKeeper connection");
+                }
+                return;
+            }
+            _ => return tracing::debug!(%address, cause = %ended, "a ZooKeeper connection ended"),
+        };
+        api.metrics.zookeeper_refused.increment(1);
+        let why = format!("{}: {ended}{way_out}", address.ip());
+        if self.warnings.allows() {
+            tracing::warn!(error = why, "turned away a ZooKeeper client");
+        }
+        self.refusal.store(Some(Arc::new((Instant::now(), why))));
+    }
+}
+
+/// Whether writes that add data are refused. Unlike the key space's alarm, this ends by itself.
+pub(crate) fn is_full(api: &ApiState, state: &State) -> bool {
+    (api.quota_bytes).is_some_and(|max| state.data_bytes() >= max)
+}
+
+/// Serves the port until it is dropped, which closes all connections. Their clients then resume
+/// their sessions at other servers.
+pub(crate) async fn serve_forever(
+    api: Arc<ApiState>,
+    port: Arc<ZooKeeperPort>,
+    listener: TcpListener,
+    connections_max: usize,
+) {
+    let mut tasks = JoinSet::new();
+    tasks.spawn({
+        let (api, port) = (Arc::clone(&api), Arc::clone(&port));
+        async move { port.hub.dispatch_forever(&api.publisher).await }
+    });
+    let slots = Slots::new(connections_max, api.metrics.zookeeper_connections.clone());
+    let admission = &api.calls.admission;
+    for serial in 0.. {
+        while tasks.try_join_next().is_some() {}
+        yield_to_ready().await;
+        let (stream, address) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                // Probably out of file descriptors: others may be closed soon.
+                tracing::warn!(%error, "cannot accept a ZooKeeper client's connection");
+                tokio::time::sleep(Duration::from_millis(50)).await;
+                continue;
+            }
+        };
+        if slots.is_full(!admission.memory.allows(Use::Connection)) {
+            (api.metrics.http_full_at).store(Some(Arc::new(Instant::now())));
+            (api.metrics.zookeeper_dropped).increment(u64::from(slots.evict().await));
+        }
+        let footprint = admission.footprints.open(address);
+        let slot = slots.take(serial, footprint.evicted.clone()).await;
+        let (api, port) = (Arc::clone(&api), Arc::clone(&port));
+        tasks.spawn(async move {
+            let shares = (slot, Arc::clone(&footprint));
+            let serving = serve(&api, &port, stream, (ConnectionId(serial), address), shares);
+            let evicted = footprint.evicted.clone();
+            let served = evicted
+                .run_until_cancelled(footprint.measure(serving))
+                .await;
+            if let Some(Err(error)) = served {
+                tracing::debug!(%address, %error, "a ZooKeeper connection failed");
+            }
+        });
+    }
+}
+
+async fn serve(
+    api: &ApiState,
+    port: &ZooKeeperPort,
+    stream: TcpStream,
+    (id, address): (ConnectionId, SocketAddr),
+    (slot, footprint): (Arc<Slot>, Arc<Footprint>),
+) -> io::Result<()> {
+    crate::peer::configure(&stream)?;
+    let password = crate::clock::random_bytes()?;
+    let accepted = |user: Principal, subject| Accepted {
+        api,
+        port,
+        slot: &slot,
+        footprint: &footprint,
+        peer: Peer {
+            id,
+            address,
+            user: match &port.config.user {
+                Some(configured) if user == anonymous() => configured.clone(),
+                _ => user,
+            },
+            subject,
+            password,
+            timeout_ms_max: port.config.session_timeout_ms_max,
+        },
+    };
+    match api.certificates.client.as_ref().filter(|_| port.config.tls) {
+        Some(tls) => {
+            let handshake = slot.during_handshake(tls.acceptor().accept(stream));
+            let stream = timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await??;
+            let chain = stream.get_ref().1.peer_certificates();
+            let accepted = accepted(Names::of(chain).principal(), subject_of(chain));
+            accepted.serve(stream).await
+        }
+        None => accepted(anonymous(), None).serve(stream).await,
+    }
+}

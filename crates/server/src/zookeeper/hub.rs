@@ -1,0 +1,71 @@
+//! Keeps the watches of all connections in step with the published version.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use quorate_coord::State;
+use quorate_zookeeper::{ConnectionId, Watches};
+use tokio::sync::Notify;
+
+use crate::publish::Publisher;
+
+#[derive(Default)]
+struct Shared {
+    watches: Watches,
+    wakers: foldhash::HashMap<ConnectionId, Arc<Notify>>,
+}
+
+#[derive(Default)]
+pub(super) struct Hub(Mutex<Shared>);
+
+impl Hub {
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.0.lock().expect("no holder of this lock panics")
+    }
+
+    /// Runs `work` on the newest version, whose events have fired their watches. A read and its
+    /// watch are one step under this lock, so no change can fall between them.
+    pub(super) fn with<T>(
+        &self,
+        publisher: &Publisher,
+        work: impl FnOnce(&State, &mut Watches) -> T,
+    ) -> T {
+        let mut shared = self.lock();
+        let Shared { watches, wakers } = &mut *shared;
+        let (version, news) = publisher.take_tree_news();
+        if news.has_gap {
+            watches.note_gap();
+        }
+        news.events.iter().for_each(|event| watches.note(event));
+        let woken = watches.take_woken();
+        (woken.iter().filter_map(|id| wakers.get(id))).for_each(|waker| waker.notify_one());
+        let done = work(&version.state, watches);
+        // The version may be the last reference to much memory.
+        drop(shared);
+        done
+    }
+
+    /// Fires watches while their connections are idle.
+    pub(super) async fn dispatch_forever(&self, publisher: &Publisher) {
+        loop {
+            self.with(publisher, |_, _| ());
+            publisher.tree_changed().await;
+        }
+    }
+
+    /// The result is notified when the connection has something to do.
+    pub(super) fn join(&self, id: ConnectionId) -> Arc<Notify> {
+        Arc::clone(self.lock().wakers.entry(id).or_default())
+    }
+
+    pub(super) fn leave(&self, id: ConnectionId, release: impl FnOnce(&mut Watches)) {
+        let mut shared = self.lock();
+        shared.wakers.remove(&id);
+        release(&mut shared.watches);
+    }
+
+    /// The numbers of connections and of watches.
+    pub(super) fn usage(&self) -> (usize, usize) {
+        let shared = self.lock();
+        (shared.wakers.len(), shared.watches.count())
+    }
+}

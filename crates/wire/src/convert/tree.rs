@@ -1,0 +1,17 @@
+//! The calls around ZooKeeper's tree. Apply validates paths and ACLs.
+
+use super::{Convert, Decoded, same_fields};
+use crate::api::{ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodeAcl, ZnodePage};
+use crate::proto;
+
+same_fields! {
+    ZnodeAcl <=> ZnodeAcl { perms, scheme, id }
+    Znode <=> Znode {
+        path, data, acl, czxid, mzxid, pzxid, ctime_ms, mtime_ms, version, aversion,
+        children_created
+    }
+    TreeStatus <=> TreeStatusReply { listen, connections, watches, sessions, znodes, size_bytes }
+    ListZnodes <=> ListZnodesRequest { after }
+    ZnodePage <=> ListZnodesReply { zxid, znodes, next, sessions }
+    ImportZnodes <=> ImportZnodesRequest { mutation, clears, zxid, znodes }
+}

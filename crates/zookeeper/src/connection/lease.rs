@@ -1,0 +1,114 @@
+//! When a connection renews its session, and when it may send anything to its client
+//! (docs/internals/zookeeper.md#belief).
+//!
+//! A client believes in its locks until it has heard nothing for two thirds of the timeout. Its
+//! session lives for a whole timeout after a confirmed keep-alive was sent. So the connection must
+//! fall silent within the first third.
+
+use std::time::Duration;
+
+use quorate_replica::Response;
+use quorate_types::{SessionKey, Time};
+
+use crate::connection::call::RETRY_PAUSE;
+use crate::connection::{Call, Closed, Output};
+
+/// What a connection could send.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ready {
+    Nothing,
+    Events,
+    Replies,
+}
+
+#[derive(Debug)]
+pub(super) struct Lease {
+    session: SessionKey,
+    timeout: Duration,
+    /// When the newest confirmed keep-alive was sent.
+    confirmed: Option<Time>,
+    /// When the first keep-alive since the last confirmation was sent.
+    waits_since: Option<Time>,
+    /// No keep-alive is sent before this.
+    pause_until: Time,
+    is_gone: bool,
+}
+
+impl Lease {
+    pub(super) fn new(session: SessionKey, timeout: Duration) -> Self {
+        Self {
+            session,
+            timeout,
+            confirmed: None,
+            waits_since: None,
+            pause_until: Time::ZERO,
+            is_gone: false,
+        }
+    }
+
+    /// A quarter leaves a twelfth of the timeout for the way to the client, and for clock drift.
+    pub(super) fn may_send(&self, now: Time) -> bool {
+        (self.confirmed).is_some_and(|sent_at| now < sent_at + self.timeout / 4)
+    }
+
+    /// Longer than a change of leader may take, and short enough to resume the session elsewhere.
+    fn patience(&self) -> Duration {
+        self.timeout * 3 / 8
+    }
+
+    pub(super) fn on_response(&mut self, now: Time, response: &Response) {
+        match response {
+            // Its number is the time at which it was sent.
+            Response::KeptAlive { seq, .. } => {
+                self.confirmed = self.confirmed.max(Some(Time(*seq)));
+                self.waits_since = None;
+                self.pause_until = Time(*seq) + self.timeout / 8;
+            }
+            Response::SessionGone { .. } => self.is_gone = true,
+            _ if self.waits_since.is_some() => {
+                self.pause_until = self.pause_until.min(now + RETRY_PAUSE);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn check(&self, now: Time) -> Result<(), Closed> {
+        match self.waits_since {
+            _ if self.is_gone => Err(Closed::SessionEnded),
+            Some(since) if now >= since + self.patience() => Err(Closed::Unanswered(None)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Sends a keep-alive if one is due, and returns when to look again.
+    ///
+    /// Only a client that was heard is kept alive. So is one that waits for replies, since some do
+    /// not ping meanwhile. Events never end, so they count only if it was heard recently.
+    pub(super) fn renew(
+        &mut self,
+        now: Time,
+        heard_at: Time,
+        ready: Ready,
+        out: &mut Output,
+    ) -> Time {
+        let is_held = match ready {
+            _ if self.may_send(now) => false,
+            Ready::Nothing => false,
+            Ready::Events => now < heard_at + self.patience(),
+            Ready::Replies => true,
+        };
+        let is_wanted = is_held || self.confirmed.is_none_or(|sent_at| heard_at > sent_at);
+        if is_wanted && now >= self.pause_until {
+            let (session, seq) = (self.session, now.0);
+            out.calls.push(Call::KeepAlive { session, seq });
+            self.waits_since.get_or_insert(now);
+            // One that waits out an election is too old when it is confirmed.
+            self.pause_until = now + self.timeout / 16;
+        }
+        let give_up_at = (self.waits_since).map_or(Time::MAX, |since| since + self.patience());
+        match is_wanted {
+            true => give_up_at.min(self.pause_until),
+            false => give_up_at,
+        }
+    }
+}
