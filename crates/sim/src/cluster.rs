@@ -5,6 +5,7 @@
 
 mod calls;
 mod faults;
+mod ports;
 mod tap;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -14,12 +15,13 @@ use std::time::Duration;
 use fastrand::Rng;
 use quorate_consensus::{Timing, TimingBounds};
 use quorate_coord::{Command, FEATURE_LEVEL_MAX, Outcome, State};
+use quorate_replica::Response;
 use quorate_types::{DirectiveSeq, SessionKey, Term};
 
 use self::calls::Calls;
 use self::faults::Faults;
 use self::tap::Tapped;
-pub(crate) use self::tap::{Committed, Tap};
+pub(crate) use self::tap::{Committed, Published, Tap};
 use crate::checkers::{Verdict, Violation};
 use crate::clock::Moment;
 use crate::network::Quality;
@@ -68,6 +70,10 @@ pub(crate) enum Notice<C> {
     SessionGone { session: SessionKey },
     /// A read is answered.
     Read { client: C },
+    /// A server has published a version. Only after [`Cluster::follow_versions`].
+    Published(Box<Published>),
+    /// A server has responded to [`Cluster::call_at`].
+    Responded { client: C, response: Box<Response> },
 }
 
 /// Three servers, whose leader is crashed, paused and cut off.
@@ -204,6 +210,7 @@ impl<C: Copy + Debug + Ord> Cluster<C> {
             match tapped {
                 Tapped::Answer(call, response) => self.on_response(call, response),
                 Tapped::Committed(committed) => self.on_committed(committed),
+                Tapped::Published(version) => self.notices.push_back(Notice::Published(version)),
             }
         }
         Ok(())

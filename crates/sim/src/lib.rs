@@ -6,8 +6,8 @@
 //!
 //! Start with [`World`](world::World), the event loop. `machine.rs` is a server's shell, `node.rs`
 //! a process of a service, `caller.rs` an operator. `faults.rs` lists what goes wrong, `checkers`
-//! what must never happen. The small worlds (`stores`, `databases`, `fleet`, `teams`) bring their
-//! own clients and checkers, and run them against the same servers through `cluster.rs`.
+//! what must never happen. The small worlds, such as `stores` and `zookeeper`, bring their own
+//! clients and checkers, and run them against the same servers through `cluster.rs`.
 
 pub mod caller;
 pub mod calm;
@@ -58,3 +58,4 @@ pub mod watch;
 mod witness;
 pub mod world;
 pub mod writer;
+pub mod zookeeper;

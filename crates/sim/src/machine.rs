@@ -618,6 +618,7 @@ impl World {
         let verdict = self.checkers.identity.on_state(server, &state);
         self.judge(verdict);
         self.checkers.ends.on_state(now, server, &state, reset);
+        self.tap_version(server, &state, &applied, reset);
         self.tell_nodes(server, &applied, reset);
         self.wake_shard_polls(server);
         let Some(running) = self.running(server) else {

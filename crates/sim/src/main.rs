@@ -10,7 +10,7 @@ use quorate_sim::scenarios;
 use quorate_sim::shrink::shrink;
 use quorate_sim::summary::replay;
 use quorate_sim::trace::Trace;
-use quorate_sim::{databases, fleet, floods, stores, teams};
+use quorate_sim::{databases, fleet, floods, stores, teams, zookeeper};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -25,6 +25,9 @@ fn main() -> ExitCode {
         None if options.floods => run_small(&options, "floods", floods::run, &floods::EXPECTED),
         None if options.databases => {
             run_small(&options, "databases", databases::run, &databases::EXPECTED)
+        }
+        None if options.zookeeper => {
+            run_small(&options, "zookeeper", zookeeper::run, &zookeeper::EXPECTED)
         }
         None => run_seeds(&options),
     }

@@ -63,6 +63,9 @@ pub struct Options {
     /// Run two teams whose roles and approval rules change.
     #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods", "databases"])]
     pub teams: bool,
+    /// Run ZooKeeper's clients against the servers' ports.
+    #[arg(long, conflicts_with_all = ["scenario", "stores", "fleet", "floods", "databases", "teams"])]
+    pub zookeeper: bool,
     /// Run a named scenario instead of random worlds (`all`: every one; `list`: their names).
     #[arg(long, value_name = "NAME", value_parser = scenario)]
     pub scenario: Option<String>,

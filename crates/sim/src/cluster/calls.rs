@@ -41,6 +41,8 @@ impl<C> Call<C> {
 pub(super) struct Calls<C> {
     /// The unanswered calls, by number.
     open: BTreeMap<u64, Call<C>>,
+    /// The same, of those that are never repeated.
+    single: BTreeMap<u64, C>,
     last_number: u64,
     /// The server that each client talks to.
     servers: BTreeMap<C, usize>,
@@ -52,6 +54,7 @@ impl<C> Default for Calls<C> {
     fn default() -> Self {
         Self {
             open: BTreeMap::new(),
+            single: BTreeMap::new(),
             last_number: 0,
             servers: BTreeMap::new(),
             answered_last: 0,
@@ -60,6 +63,13 @@ impl<C> Default for Calls<C> {
 }
 
 impl<C> Calls<C> {
+    /// Numbers a call that is never repeated.
+    pub(super) fn open_single(&mut self, client: C) -> u64 {
+        self.last_number += 1;
+        self.single.insert(self.last_number, client);
+        self.last_number
+    }
+
     /// Forgets all calls but those that open sessions, which are due at once.
     pub(super) fn keep_openings(&mut self) {
         self.open.retain(|_, call| {
@@ -179,6 +189,10 @@ impl<C: Copy + Debug + Ord> Cluster<C> {
     }
 
     pub(super) fn on_response(&mut self, number: u64, response: Response) {
+        if let Some(client) = self.calls.single.remove(&number) {
+            let response = Box::new(response);
+            return (self.notices).push_back(Notice::Responded { client, response });
+        }
         let now = self.servers.now;
         let Some(call) = self.calls.open.get_mut(&number) else {
             return;

@@ -74,8 +74,19 @@ impl fmt::Display for Committed {
     }
 }
 
+/// A version of one server.
+#[derive(Debug)]
+pub(crate) struct Published {
+    pub(crate) server: usize,
+    pub(crate) state: State,
+    pub(crate) events: Vec<Event>,
+    /// Whether the events since its last version are unknown.
+    pub(crate) is_reset: bool,
+}
+
 #[derive(Debug)]
 pub(super) enum Tapped {
+    Published(Box<Published>),
     Committed(Box<Committed>),
     /// A call's number, and a server's answer.
     Answer(u64, Response),
@@ -86,6 +97,7 @@ pub(super) enum Tapped {
 pub(crate) struct Tap {
     tapped: VecDeque<Tapped>,
     requests: BTreeSet<RequestId>,
+    pub(super) follows_versions: bool,
 }
 
 impl Tap {
@@ -139,6 +151,24 @@ impl Tap {
 }
 
 impl World {
+    pub(crate) fn tap_version(
+        &mut self,
+        server: usize,
+        state: &State,
+        applied: &[AppliedEntry],
+        is_reset: bool,
+    ) {
+        if let Some(tap) = self.tap.as_mut().filter(|tap| tap.follows_versions) {
+            let events = applied.iter().flat_map(|entry| entry.events.clone());
+            tap.tapped.push_back(Tapped::Published(Box::new(Published {
+                server,
+                state: state.clone(),
+                events: events.collect(),
+                is_reset,
+            })));
+        }
+    }
+
     pub(crate) fn tap_answer(&mut self, call: u64, response: Response) {
         let tap = self.tap.as_mut().expect("a small world has called");
         tap.tapped.push_back(Tapped::Answer(call, response));

@@ -43,7 +43,7 @@ impl World {
                 ..
             } => self.send_down(session, Message::KeptAlive(seq, directive_seq)),
             Notice::SessionGone { session } => self.send_down(session, Message::Gone),
-            Notice::Answered { .. } | Notice::Read { .. } => {}
+            _ => {}
         }
         Ok(())
     }

@@ -63,7 +63,13 @@ fn two_processes_print_the_same_trace_and_hash() {
 
 #[test]
 fn two_processes_print_the_same_trace_of_a_small_world() {
-    for world in ["--stores", "--databases", "--fleet", "--teams"] {
+    for world in [
+        "--stores",
+        "--databases",
+        "--fleet",
+        "--teams",
+        "--zookeeper",
+    ] {
         let run = || {
             let output = Command::new(env!("CARGO_BIN_EXE_quorate-sim"))
                 .args([world, "--seed", "7", "--trace"])

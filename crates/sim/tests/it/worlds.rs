@@ -3,7 +3,7 @@
 use quorate_sim::checkers::Violation;
 use quorate_sim::run::run_seed;
 use quorate_sim::stores::Counts;
-use quorate_sim::{databases, fleet, floods, stores, teams};
+use quorate_sim::{databases, fleet, floods, stores, teams, zookeeper};
 
 const SEEDS: u64 = 20;
 const LEADER_CHANGES: &str = "changes of the servers' leader";
@@ -44,6 +44,11 @@ fn operations_keep_their_budget_report_the_truth_and_end() {
 #[test]
 fn no_effect_lacks_its_role_or_its_approval() {
     assert!(run_clean(teams::run).contains_key(LEADER_CHANGES));
+}
+
+#[test]
+fn zookeeper_clients_keep_their_order_watches_and_locks() {
+    assert!(run_clean(zookeeper::run).contains_key(LEADER_CHANGES));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use quorate_sim::checkers::Violation;
 use quorate_sim::stores::Counts;
-use quorate_sim::{databases, fleet, floods, stores, teams};
+use quorate_sim::{databases, fleet, floods, stores, teams, zookeeper};
 
 fn check(world: fn(u64, bool) -> (Counts, Option<Violation>), seeds: u64, expected: &[&str]) {
     let mut seen = Counts::new();
@@ -36,6 +36,11 @@ fn operations_keep_their_budget_report_the_truth_and_end() {
 #[test]
 fn no_effect_lacks_its_role_or_its_approval() {
     check(teams::run, 100, &teams::EXPECTED);
+}
+
+#[test]
+fn zookeeper_clients_keep_their_order_watches_and_locks() {
+    check(zookeeper::run, 100, &zookeeper::EXPECTED);
 }
 
 #[test]
