@@ -17,6 +17,7 @@ mod sdk;
 mod servers;
 mod usage;
 mod zones;
+mod zookeeper;
 
 use std::time::Duration;
 
@@ -51,6 +52,10 @@ A case is an operation and a number, mostly how many are under way at a time:
   moves@N         write and grant leases while N shards move and N steps of an operation wait
   failover@N      kill the servers' leader N times (only in `compare`)
 
+`compare --with zookeeper` speaks ZooKeeper's protocol to both, and has put (setData),
+serializable (getData), failover, and:
+  fill@N          create N znodes on new servers, for their memory; by default a million
+
 Floods run only if named, and show what a lease and a quiet writer feel:
   flood-large@N   write values of 200 KB (only in `compare`)
   flood-small@N   write small values
@@ -63,6 +68,7 @@ Floods run only if named, and show what a lease and a quiet writer feel:
 Examples:
   quorate bench put@1 put@128
   quorate bench compare --with etcd --runs 5 put@1 put@128
+  quorate bench compare --with zookeeper put@128 fill@100000
   quorate bench growth --picture growth.svg";
 
 #[derive(Clone, Debug, clap::Args)]
@@ -177,6 +183,10 @@ async fn measure(endpoints: &[String], case: Case, settings: Settings) -> anyhow
         Work::Repeat(operation) => load::measure(endpoints, case, operation, settings).await,
         Work::Failover => Err(Failure::usage(format!(
             "{case} kills servers: only `quorate bench compare` measures it"
+        ))
+        .into()),
+        Work::Fill => Err(Failure::usage(format!(
+            "{case} creates znodes: only `quorate bench compare --with zookeeper` measures it"
         ))
         .into()),
     }

@@ -19,6 +19,7 @@ pub(crate) enum Work {
     LoseZone,
     Moves,
     Failover,
+    Fill,
     Flood(Flood),
 }
 
@@ -46,7 +47,7 @@ pub(crate) enum Operation {
     Revoke,
 }
 
-const NAMES: [(&str, Work); 23] = [
+const NAMES: [(&str, Work); 24] = [
     ("put", Work::Repeat(Operation::Put)),
     ("range", Work::Repeat(Operation::Range)),
     ("serializable", Work::Repeat(Operation::Serializable)),
@@ -63,6 +64,7 @@ const NAMES: [(&str, Work); 23] = [
     ("lose-zone", Work::LoseZone),
     ("moves", Work::Moves),
     ("failover", Work::Failover),
+    ("fill", Work::Fill),
     ("flood-large", Work::Flood(Flood::Large)),
     ("flood-small", Work::Flood(Flood::Small)),
     ("flood-txn", Work::Flood(Flood::Txn)),
@@ -99,6 +101,7 @@ impl Work {
             Self::Flood(Flood::Watch) => (300, 10_000),
             Self::Flood(Flood::List) => (1_000, 10_000),
             Self::Failover => (3, 100),
+            Self::Fill => (1_000_000, 2_000_000),
             _ => (128, 10_000),
         }
     }
@@ -112,7 +115,7 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    const fn new(work: Work, count: usize) -> Self {
+    pub(super) const fn new(work: Work, count: usize) -> Self {
         Self { work, count }
     }
 

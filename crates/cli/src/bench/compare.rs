@@ -12,20 +12,22 @@ use super::light::Connection;
 use super::load::put_request;
 use super::outcome::Outcome;
 use super::servers::{Program, Servers};
-use super::{LoadArgs, failover, measure};
+use super::{LoadArgs, failover, measure, zookeeper};
 use crate::context::Context;
 use crate::exit::Failure;
+use crate::flags::duration;
 use crate::output::{self, Format, Table};
 
 /// Maximum time until all servers of a new cluster answer writes.
 const READY: Duration = Duration::from_secs(30);
 
-/// Start three servers of Quorate and of etcd in turn, and compare them.
+/// Start three servers of Quorate and of etcd or ZooKeeper in turn, and compare them.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct CompareArgs {
     #[command(flatten)]
     load: LoadArgs,
-    /// The etcd to compare with: a path, or a name in PATH.
+    /// The etcd to compare with: a path, or a name in PATH. `zookeeper` compares with ZooKeeper,
+    /// which needs `java`.
     #[arg(long, value_name = "PROGRAM", default_value = "etcd")]
     with: PathBuf,
     /// Number of runs; the table shows medians.
@@ -34,6 +36,12 @@ pub(super) struct CompareArgs {
     /// Directory for the servers' data; by default the system's directory for temporary files.
     #[arg(long, value_name = "DIR")]
     directory: Option<PathBuf>,
+    /// ZooKeeper's jars, as Java's class path; by default `mvn` fetches those of 3.9.6.
+    #[arg(long, value_name = "JARS")]
+    class_path: Option<String>,
+    /// How long ZooKeeper gets load after each start, before it is measured.
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
+    warm_up: Duration,
 }
 
 /// One case, measured with both.
@@ -46,13 +54,21 @@ struct Compared {
 
 impl CompareArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let cases = self.load.cases();
-        let programs = [Program::Etcd(self.with.clone()), Program::Quorate];
+        let is_zookeeper = self.with.as_os_str() == "zookeeper";
+        let cases = match is_zookeeper && self.load.cases.is_empty() {
+            true => zookeeper::CASES.to_vec(),
+            false => self.load.cases(),
+        };
+        let class_path = is_zookeeper.then(|| self.class_path(&cases)).transpose()?;
+        let programs = [Program::Other(self.with.clone()), Program::Quorate];
         let mut found = [const { Vec::new() }; 2];
         for run in 1..=self.runs {
             for (program, found) in programs.iter().zip(&mut found) {
                 output::note(format!("run {run} of {}: {program}", self.runs));
-                let outcomes = self.measure(program, &cases).await;
+                let outcomes = match &class_path {
+                    Some(class_path) => self.measure_znodes(program, class_path, &cases),
+                    None => self.measure(program, &cases).await,
+                };
                 found.push(outcomes.with_context(|| format!("measure {program}"))?);
             }
         }
@@ -65,7 +81,12 @@ impl CompareArgs {
                 Some(Compared { quorate, with })
             })
             .collect();
-        output::show(context.format(), &compared, || table(&compared))?;
+        let rate = if is_zookeeper {
+            "ZOOKEEPER /S"
+        } else {
+            "ETCD /S"
+        };
+        output::show(context.format(), &compared, || table(rate, &compared))?;
         if context.format() == Format::Table {
             for Compared { quorate, with } in &compared {
                 quorate.print_notes();
@@ -75,6 +96,34 @@ impl CompareArgs {
             }
         }
         Ok(0)
+    }
+
+    /// ZooKeeper's class path, if it can be measured in these cases.
+    fn class_path(&self, cases: &[Case]) -> anyhow::Result<String> {
+        zookeeper::check(cases, self.load.settings())?;
+        if let Some(class_path) = &self.class_path {
+            return Ok(class_path.clone());
+        }
+        let fetched = quorate_kit::fetch_zookeeper(temporary(self.directory.as_deref())?.path());
+        fetched.context("fetch ZooKeeper: install Maven, or name its jars with --class-path")
+    }
+
+    /// Like [`Self::measure`], in ZooKeeper's protocol.
+    fn measure_znodes(
+        &self,
+        program: &Program,
+        class_path: &str,
+        cases: &[Case],
+    ) -> anyhow::Result<Vec<Option<Outcome>>> {
+        let program = match program {
+            Program::Quorate => zookeeper::Program::Quorate,
+            Program::Other(_) => zookeeper::Program::ZooKeeper {
+                class_path,
+                warm_up: self.warm_up,
+            },
+        };
+        let parent = self.directory.as_deref();
+        zookeeper::measure(program, parent, cases, self.load.settings())
     }
 
     /// Starts a cluster, and measures all cases on it.
@@ -91,7 +140,7 @@ impl CompareArgs {
         for case in cases {
             let settings = self.load.settings();
             outcomes.push(match (case.work, program) {
-                (work, Program::Etcd(_)) if work.needs_groups() => None,
+                (work, Program::Other(_)) if work.needs_groups() => None,
                 (Work::Failover, _) => {
                     let directory = directory.path();
                     Some(failover::measure(&mut servers, directory, *case, settings).await?)
@@ -153,10 +202,11 @@ fn medians(runs: &[Vec<Option<Outcome>>]) -> Vec<Option<Outcome>> {
     (0..cases).map(of_case).collect()
 }
 
-fn table(compared: &[Compared]) -> Table {
+/// `rate` is the heading of the other program's operations per second.
+fn table(rate: &'static str, compared: &[Compared]) -> Table {
     let mut table = Table::new(&[
         "CASE",
-        "ETCD /S",
+        rate,
         "QUORATE /S",
         "RATIO",
         "P50 MS",

@@ -16,9 +16,9 @@ use super::servers::Servers;
 use super::usage::Usage;
 
 /// Time between two writes. It limits how exact the result is.
-const EVERY: Duration = Duration::from_millis(2);
+pub(super) const EVERY: Duration = Duration::from_millis(2);
 /// How long writes succeed before the leader is killed.
-const CALM: Duration = Duration::from_secs(1);
+pub(super) const CALM: Duration = Duration::from_secs(1);
 
 /// `failover@N`: kills the leader N times, and restarts it. Each sample is the longest time without
 /// an acknowledged write at the other servers.
@@ -93,12 +93,21 @@ async fn write(
             }
         });
     }
-    let end = Instant::now();
+    let acknowledged = std::iter::from_fn(|| acknowledged.try_recv().ok());
+    Ok(longest_gap(begin, acknowledged, Instant::now()))
+}
+
+/// The longest time between `begin` and `end` without one of the instants, which ascend.
+pub(super) fn longest_gap(
+    begin: Instant,
+    instants: impl IntoIterator<Item = Instant>,
+    end: Instant,
+) -> Duration {
     let mut last = begin;
     let mut longest = Duration::ZERO;
-    while let Ok(at) = acknowledged.try_recv() {
+    for at in instants {
         longest = longest.max(at.saturating_duration_since(last));
         last = at;
     }
-    Ok(longest.max(end - last))
+    longest.max(end - last)
 }

@@ -13,15 +13,15 @@ use crate::demo::cluster::Cluster;
 pub(super) enum Program {
     /// This program.
     Quorate,
-    /// An etcd at this path.
-    Etcd(PathBuf),
+    /// What `--with` names.
+    Other(PathBuf),
 }
 
 impl std::fmt::Display for Program {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Quorate => f.write_str("quorate"),
-            Self::Etcd(path) => path.display().fmt(f),
+            Self::Other(path) => path.display().fmt(f),
         }
     }
 }
@@ -37,7 +37,7 @@ impl Servers {
     pub(super) fn start(program: &Program, directory: &Path) -> anyhow::Result<Self> {
         match program {
             Program::Quorate => Cluster::start(directory).map(Self::Quorate),
-            Program::Etcd(path) => Etcd::start(path, directory).map(Self::Etcd),
+            Program::Other(path) => Etcd::start(path, directory).map(Self::Etcd),
         }
     }
 

@@ -31,10 +31,37 @@ impl Usage {
             usage.servers += Duration::from_secs_f64(value("process_cpu_seconds_total")?);
             usage.memory += value("process_resident_memory_bytes")? as u64;
         }
-        let own = clock_gettime(ClockId::ProcessCPUTime);
-        usage.load = Duration::try_from(own).context("read this process's time")?;
-        Ok(usage)
+        usage.with_load()
     }
+
+    /// Asks the kernel, for servers without such metrics.
+    pub(super) fn of_processes(pids: impl Iterator<Item = u32>) -> anyhow::Result<Self> {
+        let mut usage = Self::default();
+        for pid in pids {
+            let (time, memory) = of_process(pid).with_context(|| format!("read /proc/{pid}"))?;
+            usage.servers += time;
+            usage.memory += memory;
+        }
+        usage.with_load()
+    }
+
+    fn with_load(self) -> anyhow::Result<Self> {
+        let own = clock_gettime(ClockId::ProcessCPUTime);
+        let load = Duration::try_from(own).context("read this process's time")?;
+        Ok(Self { load, ..self })
+    }
+}
+
+/// Processor time, and resident bytes.
+fn of_process(pid: u32) -> Option<(Duration, u64)> {
+    let read = |file| std::fs::read_to_string(format!("/proc/{pid}/{file}")).ok();
+    let (stat, status) = (read("stat")?, read("status")?);
+    // After the program's name, the 12th and 13th field count ticks of 10 ms.
+    let ticks = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    let ticks: Option<u64> = ticks.map(|field| field.parse::<u64>().ok()).sum();
+    let resident = status.split_once("VmRSS:")?.1.split_whitespace().next()?;
+    let bytes = resident.parse::<u64>().ok()? << 10;
+    Some((Duration::from_millis(10 * ticks?), bytes))
 }
 
 /// A metric without labels.

@@ -111,6 +111,10 @@ fn a_case_that_does_not_exist_is_refused_with_those_that_do() {
     refused.fails(2, "`write` is none of put, range");
     let refused = cluster.run(&["bench", "failover"]);
     refused.fails(2, "failover@3 kills servers: only `quorate bench compare`");
+    let refused = cluster.run(&["bench", "fill"]);
+    refused.fails(2, "only `quorate bench compare --with zookeeper`");
+    let refused = cluster.run(&["bench", "compare", "--with", "zookeeper", "txn"]);
+    refused.fails(2, "txn@128: with ZooKeeper, expected put, serializable,");
 }
 
 #[test]
