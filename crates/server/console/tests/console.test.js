@@ -114,3 +114,14 @@ test("a Redis set shows its roles, lag, replicas and divergence", async (context
   assert.equal(await lab.page.locator("a.replica").count(), 3);
   await lab.look("shards");
 });
+
+test("an ephemeral znode shows who holds it, and its data as text", async (context) => {
+  const lab = await Lab.open(context);
+  await lab.startServers();
+  await lab.holdZnode("/master #1?&", "<b>host-7</b>");
+  await lab.visit("tree", /session \d+ at 127\.0\.0\.1:/);
+  await lab.page.getByText("master #1?&").click();
+  await lab.sees("<b>host-7</b>");
+  await lab.sees("world:anyone:cdrwa");
+  await lab.look("znode");
+});

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
@@ -67,17 +67,37 @@ export class Lab {
   }
 
   async startServers() {
-    const at = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+    const at = (await freePorts(9)).map((port) => `127.0.0.1:${port}`);
     const members = [0, 1, 2].map((n) => `s${n}=${at[n + 3]}/${at[n]}`).join(",");
     this.servers = [0, 1, 2].map((n) =>
       this.spawn(
         `server --name s${n} --data-dir s${n} --client-listen ${at[n]} --peer-listen ${at[n + 3]}`,
         "--bcrypt-cost=4",
         `--initial-cluster=${members}`,
+        `--zookeeper-listen=${at[n + 6]}`,
       ),
     );
     this.use(at.slice(0, 3).map((it) => `http://${it}`));
+    this.zookeeper = at[6];
     this.run("audit on --timeout 60s");
+  }
+
+  /** Creates an ephemeral znode that everybody may use, in a session that lasts for 40 s. */
+  async holdZnode(path, data) {
+    const int = (number) => Buffer.from(number.toString(16).padStart(8, "0"), "hex");
+    const sized = (...parts) => {
+      const bytes = Buffer.concat(parts.map((part) => Buffer.from(part)));
+      return Buffer.concat([int(bytes.length), bytes]);
+    };
+    const hello = sized(Buffer.alloc(12), int(40_000), Buffer.alloc(8), sized(Buffer.alloc(16)));
+    const acl = [int(1), int(31), sized("world"), sized("anyone")];
+    const create = sized(int(1), int(1), sized(path), sized(data), ...acl, int(1));
+    const socket = connect(this.zookeeper.split(":")[1], "127.0.0.1");
+    for (const frame of [hello, create]) {
+      socket.write(frame);
+      await once(socket, "data");
+    }
+    socket.destroy();
   }
 
   async startDemo(words) {
