@@ -51,12 +51,12 @@ impl State {
         let notes = self.audit_writer().begin_notes(events.len());
         let mut cx = Context::new(events);
         cx.notes = notes;
-        // Before the command, and with a revision of their own: if both elect a leader for one
-        // group, the two tenures get different tokens.
-        self.group_writer().fire_deadlines(&mut cx);
         if (self.tree.first_expiry()).is_some_and(|at| at <= self.cluster_time) {
             Arc::make_mut(&mut self.tree).expire(self.cluster_time, cx.events);
         }
+        // Before the command, and with a revision of their own: if both elect a leader for one
+        // group, the two tenures get different tokens.
+        self.group_writer().fire_deadlines(&mut cx);
         self.complete(&mut cx);
         self.audit_writer().record_deadlines(&mut cx, envelope);
         let (outcome, is_retry) = match self.sessions.recall(self.now(), &envelope.request) {

@@ -7,7 +7,8 @@ use quorate_types::SessionId;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::kv::Blob;
-use crate::snapshot::{bounded, ensure};
+use crate::snapshot::bounded;
+use crate::snapshot::ensure;
 use crate::tree::{
     BUILT_IN_PATHS, Client, TreeStore, Znode, Zxid, is_valid_path, key, parent_of, path,
 };
