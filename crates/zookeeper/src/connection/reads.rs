@@ -61,7 +61,9 @@ impl<'a> Reader<'a> {
             }
             ReadKind::Acl => self.acl(path),
             ReadKind::Ephemerals => {
-                let prefix = if matches!(path.trim(), "" | "/") {
+                // Java trims no Unicode spaces, and a name may consist of them.
+                let trimmed = path.trim_matches(|c| c <= ' ');
+                let prefix = if matches!(trimmed, "" | "/") {
                     ""
                 } else {
                     path
