@@ -1,4 +1,5 @@
-//! `cargo xtask` starts these tests with real servers: etcd beside ours, broken networks, upgrades.
+//! `cargo xtask` starts these tests with real servers: etcd or ZooKeeper beside ours, broken
+//! networks, upgrades.
 //!
 //! A separate program, because it needs the network stack and everyday checks do not.
 
@@ -7,6 +8,7 @@ mod nettest;
 mod programs;
 mod rolling_restart;
 mod upgrade;
+mod zookeeper_diff;
 
 use std::process::ExitCode;
 
@@ -20,6 +22,7 @@ enum Trial {
     Nettest(nettest::Options),
     RollingRestart(rolling_restart::Options),
     Upgrade(upgrade::Options),
+    ZookeeperDiff(zookeeper_diff::Options),
 }
 
 fn main() -> ExitCode {
@@ -33,6 +36,7 @@ fn main() -> ExitCode {
         Trial::Nettest(options) => nettest::run(&options),
         Trial::RollingRestart(options) => rolling_restart::run(&options),
         Trial::Upgrade(options) => upgrade::run(&options),
+        Trial::ZookeeperDiff(options) => zookeeper_diff::run(&options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

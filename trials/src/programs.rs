@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail};
+use tempfile::TempDir;
 
 /// The workspace's root.
 pub(crate) fn root() -> PathBuf {
@@ -71,4 +72,17 @@ pub(crate) fn etcd(named: Option<&Path>) -> anyhow::Result<(PathBuf, String)> {
     };
     let version = version.lines().next().unwrap_or_default().to_owned();
     Ok((path.to_path_buf(), version))
+}
+
+/// A folder in memory if possible, because waiting for disks would only slow a comparison.
+pub(crate) fn scratch(prefix: &str) -> anyhow::Result<TempDir> {
+    let memory = Path::new("/dev/shm");
+    let mut builder = tempfile::Builder::new();
+    builder.prefix(prefix);
+    if memory.is_dir() {
+        builder.tempdir_in(memory)
+    } else {
+        builder.tempdir()
+    }
+    .context("make a folder for the servers' data")
 }

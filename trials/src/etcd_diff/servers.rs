@@ -1,6 +1,6 @@
 //! Starts and stops the servers to compare, on free ports, with data in memory if possible.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Context;
@@ -70,7 +70,7 @@ impl Servers {
             Program::Etcd { .. } => 1,
             Program::Quorate(_, count) => *count,
         };
-        let directory = scratch()?;
+        let directory = crate::programs::scratch("etcd-diff-")?;
         let mut servers = quorate_kit::Servers::new(Layout::on_loopback(directory.path(), count)?);
         for at in 0..count {
             let mut command = program.command(&servers.layout, at);
@@ -93,17 +93,4 @@ impl Servers {
         let said: String = log[from..].chars().take(3_000).collect();
         Some(format!("server {} ended ({status}): {said}", server.name))
     }
-}
-
-/// A folder in memory if possible, because waiting for disks would only slow the comparison.
-fn scratch() -> anyhow::Result<TempDir> {
-    let memory = Path::new("/dev/shm");
-    let mut builder = tempfile::Builder::new();
-    builder.prefix("etcd-diff-");
-    if memory.is_dir() {
-        builder.tempdir_in(memory)
-    } else {
-        builder.tempdir()
-    }
-    .context("make a folder for the servers' data")
 }
