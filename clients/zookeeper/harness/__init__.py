@@ -1,0 +1,1 @@
+"""What all trials share: installation, processes, the cluster and its faults."""

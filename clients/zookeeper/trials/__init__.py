@@ -1,0 +1,1 @@
+"""One module for each trial, with `prepare()` and `run(trial, cluster)`."""
