@@ -86,6 +86,14 @@ fn a_version_that_keeps_crashing_stays_on_its_first_node() {
     let service = Service::start("health.interval = '100ms'");
     std::fs::write(service.path("crashes"), "").unwrap();
     service.run("op run rolling restart --settle 5s --wait-max 3s");
+    // On a busy machine, the short wait may also end during the first roll call.
+    eventually("a step runs", || {
+        let first = service.log().pop();
+        if first.is_none() {
+            service.cluster.run(&["op", "resume", "1"]);
+        }
+        first
+    });
     service.shows("op show 1", "is paused");
     assert_eq!(service.log(), ["n1"]);
 
