@@ -8,6 +8,8 @@ mod client;
 mod link;
 mod port;
 
+use std::time::Duration;
+
 use fastrand::Rng;
 
 use self::checkers::{Fault, locks_are_exclusive};
@@ -25,9 +27,10 @@ const FAULTY_MS: u64 = 40_000;
 const RECOVERY_MS: u64 = 4 * TIMEOUT_MS;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 9] = [
+pub const EXPECTED: [&str; 10] = [
     LEADER_CHANGES,
     "connections that outlived a leader",
+    "servers of lock holders cut off",
     "sessions resumed",
     "sessions expired",
     "sessions closed",
@@ -116,11 +119,28 @@ impl World {
             port.run(self.now_ms, &mut self.cluster, &mut self.random);
         }
         let is_faulty = self.now_ms < FAULTY_MS;
+        if is_faulty && self.random.u32(..3_000) == 0 {
+            self.cut_off_lock_holder();
+        }
         let ran = (self.clients.iter_mut()).try_for_each(|client| {
             client.run(self.now_ms, is_faulty, &mut self.ports, &mut self.counts)
         });
         ran.and_then(|()| locks_are_exclusive(&self.clients))
             .map_err(|fault| self.violation(fault))
+    }
+
+    /// A new leader gives each session a fresh timeout. So a session expires soonest if its server
+    /// is cut off while the leader stays.
+    fn cut_off_lock_holder(&mut self) {
+        let holder = self.clients.iter().find(|client| client.believes());
+        if let Some(server) = holder.map(Client::server) {
+            *self
+                .counts
+                .entry("servers of lock holders cut off")
+                .or_default() += 1;
+            let lasts = Duration::from_millis(self.random.u64(..2 * TIMEOUT_MS));
+            self.cluster.cut_off(server, lasts);
+        }
     }
 
     fn violation(&self, (checker, what): Fault) -> Violation {

@@ -106,6 +106,12 @@ impl<C: Copy + Debug + Ord> Cluster<C> {
         }
     }
 
+    /// Cuts one server off from the others, whether it leads or not.
+    pub(crate) fn cut_off(&mut self, server: usize, lasts: Duration) {
+        let fault = self.draw_partition(lasts, |from, to| from == server || to == server);
+        self.strike(fault);
+    }
+
     /// Leaves the servers without a quorum until then.
     pub(crate) fn stop_until(&mut self, until_ms: u64) {
         let lasts = Duration::from_millis(until_ms.saturating_sub(self.now_ms()));

@@ -69,7 +69,7 @@ pub(super) struct Client {
     idleness: u32,
     hello: Hello,
     socket: Option<Socket>,
-    next_server: usize,
+    server: usize,
     frozen_until_ms: u64,
     last_xid: i32,
     lock: Lock,
@@ -103,7 +103,7 @@ impl Client {
             traces,
             hello: Hello::new(TIMEOUT_MS as i32),
             socket: None,
-            next_server: name,
+            server: name,
             frozen_until_ms: 0,
             last_xid: 0,
             lock: Lock::Free,
@@ -115,6 +115,11 @@ impl Client {
 
     pub(super) fn believes(&self) -> bool {
         self.lock == Lock::Held && self.socket.as_ref().is_some_and(|socket| socket.is_welcome)
+    }
+
+    /// The server that it has tried last.
+    pub(super) fn server(&self) -> usize {
+        self.server
     }
 
     /// From here on it keeps trying to take the lock, and never gives it up.
@@ -153,7 +158,7 @@ impl Client {
             match packet {
                 Some(Packet::Frame(frame)) => self.on_frame(now_ms, &frame, counts)?,
                 Some(Packet::Closed) => {
-                    self.lose(now_ms, port, "the server closed a connection")?
+                    self.lose(now_ms, port, "the server closed a connection")?;
                 }
                 None => break,
             }
@@ -183,15 +188,15 @@ impl Client {
     }
 
     fn connect(&mut self, now_ms: u64, ports: &mut [Port]) {
-        self.next_server = (self.next_server + 1) % ports.len();
-        self.trace(now_ms, &("connects to", self.next_server));
+        self.server = (self.server + 1) % ports.len();
+        self.trace(now_ms, &("connects to", self.server));
         let (link, mut bytes) = (SharedLink::default(), Vec::new());
         self.hello.encode(&mut bytes);
         link.borrow_mut().to_server.send(now_ms, &bytes);
-        ports[self.next_server].accept(Rc::clone(&link));
+        ports[self.server].accept(Rc::clone(&link));
         self.socket = Some(Socket {
             link,
-            server: self.next_server,
+            server: self.server,
             is_welcome: false,
             is_struck: false,
             has_seen_new_leader: false,
