@@ -41,6 +41,9 @@ enum Task {
     /// Sends the same random operations to a real etcd and to Quorate, and compares the answers.
     #[command(disable_help_flag = true)]
     EtcdDiff(Trial),
+    /// The same with a real ZooKeeper, which needs `java` and `mvn`.
+    #[command(disable_help_flag = true)]
+    ZookeeperDiff(Trial),
     /// Runs servers in network namespaces, injects faults, and measures how long writes stop.
     #[command(disable_help_flag = true)]
     Nettest(Trial),
@@ -87,6 +90,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::Semver(options) => semver::run(&options),
         Task::Crashtest(options) => crashtest::run(&options),
         Task::EtcdDiff(trial) => try_servers("etcd-diff", &trial),
+        Task::ZookeeperDiff(trial) => try_servers("zookeeper-diff", &trial),
         Task::Nettest(trial) => try_servers("nettest", &trial),
         Task::RollingRestart(trial) => try_servers("rolling-restart", &trial),
         Task::Upgrade(trial) => try_servers("upgrade", &trial),
