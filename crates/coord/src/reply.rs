@@ -369,6 +369,17 @@ pub enum Rejection {
         /// The reason.
         code: ErrorCode,
     },
+    /// An application must not start on a part of its znodes.
+    #[error(
+        "an import of the tree is under way, or has failed: run `quorate import zookeeper` again"
+    )]
+    TreeIncomplete,
+    /// Clients from before a restore may still believe in their locks.
+    #[error("the cluster was restored, and opens no ZooKeeper session for {left_ms} ms more")]
+    TreeRestored {
+        /// How long that lasts.
+        left_ms: u64,
+    },
 }
 
 #[expect(

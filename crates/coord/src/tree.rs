@@ -49,6 +49,8 @@ pub const AUDIT_PREFIX: &str = "zookeeper:";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeStore {
     zxid: Zxid,
+    /// Whether an import has begun, and not ended.
+    is_incomplete: bool,
     /// By [`path::key_of`].
     znodes: OrdMap<Blob, Arc<Znode>>,
     clients: OrdMap<SessionId, Arc<Client>>,
@@ -81,6 +83,7 @@ impl TreeStore {
     fn without_znodes(zxid: Zxid) -> Self {
         Self {
             zxid,
+            is_incomplete: false,
             znodes: OrdMap::new(),
             clients: OrdMap::new(),
             ephemerals: OrdSet::new(),
@@ -93,6 +96,12 @@ impl TreeStore {
     #[must_use]
     pub fn zxid(&self) -> Zxid {
         self.zxid
+    }
+
+    /// Whether an import has begun, and not ended.
+    #[must_use]
+    pub fn is_incomplete(&self) -> bool {
+        self.is_incomplete
     }
 
     /// A znode. As in ZooKeeper, the empty path also names the root.

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
+use quorate_coord::tree::{Id, TREE_SCOPE};
 use quorate_coord::{Rejection, State};
 use quorate_replica::admission::Use;
 use quorate_types::Principal;
@@ -66,23 +67,27 @@ impl ZooKeeperPort {
 
     /// The protocol cannot say why a connection is closed, so the log and `quorate status` do.
     fn note_end(&self, api: &ApiState, address: SocketAddr, user: &Principal, ended: &Ended) {
-        let way_out = match ended {
-            Ended::Protocol(Closed::Rejected(rejection)) => match **rejection {
-                Rejection::Denied { .. } => {
-                    api.note_denied(user, "a connection to the ZooKeeper port");
-                    "; see docs/guides/zookeeper.md#access-control"
-                }
-                _ => "",
-            },
-            Ended::Protocol(Closed::Malformed(Malformed::TooLarge { .. })) => {
-                "; raise `zookeeper.request_bytes_max`, or check that both sides agree on TLS"
+        let why = match ended {
+            Ended::Protocol(Closed::Rejected(rejection))
+                if matches!(**rejection, Rejection::Denied { .. }) =>
+            {
+                api.note_denied(user, "a connection to the ZooKeeper port");
+                format!(
+                    "its user {user:?} lacks the role `node` for `{TREE_SCOPE}`; see docs/guides/zookeeper.md#access-control"
+                )
             }
+            Ended::Protocol(Closed::Malformed(Malformed::TooLarge { .. })) => format!(
+                "{ended}; raise `zookeeper.request_bytes_max`, or check that both sides agree on TLS"
+            ),
             Ended::Protocol(
-                Closed::AheadOfTree { .. }
+                Closed::Rejected(_)
+                | Closed::AheadOfTree { .. }
                 | Closed::Unsupported(_)
-                | Closed::Unanswered(Some(quorate_replica::Refusal::FeatureLevel { .. })),
-            ) => "",
-            Ended::Protocol(Closed::Unanswered(_) | Closed::MissedEvents) | Ended::NoMemory => {
+                | Closed::Refused(_),
+            ) => ended.to_string(),
+            Ended::Protocol(Closed::Unanswered(_) | Closed::MissedEvents)
+            | Ended::NoMemory
+            | Ended::Lags => {
                 api.metrics.zookeeper_dropped.increment(1);
                 if self.warnings.allows() {
                     tracing::warn!(%address, error = %ended, "closed a ZooKeeper connection");
@@ -91,8 +96,12 @@ impl ZooKeeperPort {
             }
             _ => return tracing::debug!(%address, cause = %ended, "a ZooKeeper connection ended"),
         };
+        self.note_refusal(api, address, &why);
+    }
+
+    fn note_refusal(&self, api: &ApiState, address: SocketAddr, why: &str) {
         api.metrics.zookeeper_refused.increment(1);
-        let why = format!("{}: {ended}{way_out}", address.ip());
+        let why = format!("{}: {why}", address.ip());
         if self.warnings.allows() {
             tracing::warn!(error = why, "turned away a ZooKeeper client");
         }
@@ -175,6 +184,7 @@ async fn serve(
                 _ => user,
             },
             subject,
+            super_user: (port.config.super_digest.as_ref()).map(|name| Id::new("digest", name)),
             password,
             timeout_ms_max: port.config.session_timeout_ms_max,
         },
@@ -182,7 +192,15 @@ async fn serve(
     match api.certificates.client.as_ref().filter(|_| port.config.tls) {
         Some(tls) => {
             let handshake = slot.during_handshake(tls.acceptor().accept(stream));
-            let stream = timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await??;
+            let stream = timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await?;
+            let stream = stream.inspect_err(|error| {
+                // Other errors come from probes that only connect.
+                if error.kind() == io::ErrorKind::InvalidData {
+                    let way_out =
+                        "check its certificate, or set `zookeeper.tls = false` for plaintext";
+                    port.note_refusal(api, address, &format!("TLS fails: {error}; {way_out}"));
+                }
+            })?;
             let chain = stream.get_ref().1.peer_certificates();
             let accepted = accepted(Names::of(chain).principal(), subject_of(chain));
             accepted.serve(stream).await

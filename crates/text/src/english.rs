@@ -137,6 +137,8 @@ true => format!("give {set:?} {replicas} replicas, with node {node:?}, whose own
 false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
 },
         M::DownloadSnapshot => "download a snapshot".into(),
+        M::ListZnodes => "read the whole ZooKeeper tree, for an export or an import".into(),
+        M::ImportZnodes { count: 0, clears: false } => "complete the import of znodes".into(),
         M::ImportZnodes { count, clears: false } => format!("import {count} znodes"),
         M::ImportZnodes { count, clears: true } => format!("replace the ZooKeeper tree by {count} imported znodes"),
         M::Restored { items, root } => format!("the cluster was restored from a snapshot, whose audit log had the checkpoint {items}:{root}"),

@@ -461,6 +461,7 @@ pub enum Message {
         is_added: bool,
         replicas: u32,
     },
+    ListZnodes,
     ImportZnodes {
         count: u64,
         clears: bool,

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_coord::tree::{TREE_SCOPE, Zxid};
+use quorate_coord::tree::{Id, TREE_SCOPE, Zxid};
 use quorate_coord::{Command, Rejection, RequestKey, State};
 use quorate_replica::{Refusal, Response};
 use quorate_types::{Action, Principal, SessionKey, Time};
@@ -46,6 +46,8 @@ pub struct Peer {
     pub user: Principal,
     /// The subject of its verified certificate, as RFC 2253 writes it.
     pub subject: Option<String>,
+    /// The digest login that no ACL binds.
+    pub super_user: Option<Id>,
     /// Random bytes: the password, if it opens a session.
     pub password: [u8; 16],
     /// The longest timeout that such a session gets.
@@ -122,6 +124,9 @@ pub enum Closed {
     /// Its user lacks the role, or its command was refused.
     #[error("{0}")]
     Rejected(Box<Rejection>),
+    /// The cluster cannot serve the protocol yet.
+    #[error("{0}")]
+    Refused(Refusal),
     /// No leader has answered. Another server may reach one.
     #[error("no leader has answered in time{}", .0.map(|why| format!(": {why}")).unwrap_or_default())]
     Unanswered(Option<Refusal>),
@@ -147,13 +152,22 @@ impl From<Rejection> for Closed {
 struct Inbox {
     requests: VecDeque<(i32, Request, usize)>,
     bytes: usize,
+    /// How many of the last ones wait for the rate limit.
+    unadmitted: usize,
     /// Pings are answered out of turn, or a slow write would end the session.
     pings: usize,
     heard_at: Time,
 }
 
 impl Inbox {
+    fn has_next(&self) -> bool {
+        self.requests.len() > self.unadmitted
+    }
+
     fn pop_if(&mut self, wanted: impl FnOnce(&Request, usize) -> bool) -> Option<(i32, Request)> {
+        if !self.has_next() {
+            return None;
+        }
         let next = self.requests.pop_front_if(|next| wanted(&next.1, next.2));
         let (xid, request, bytes) = next?;
         self.bytes -= bytes;
@@ -168,7 +182,7 @@ enum Stage {
     Serving(Box<Serving>),
 }
 
-/// Pass it each frame by [`receive`](Self::receive), and each response by
+/// Pass it each frame by [`receive`](Self::receive) and [`admit`](Self::admit), and each response by
 /// [`on_response`](Self::on_response) or [`on_keep_alive`](Self::on_keep_alive). Call
 /// [`advance`](Self::advance) after any of these, when output was sent, when [`Watches`] wakes the
 /// connection, and at the time that it has returned. After an error, send the output that is left,
@@ -213,26 +227,41 @@ impl Connection {
         self.inbox.bytes
     }
 
-    /// Takes a frame without its length. Returns false for a ping or the handshake, which no rate
-    /// limit may delay.
+    /// Whether it has requests to carry out. Those of a client that has hung up still count: some
+    /// clients close their session without waiting for the reply.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        matches!(&self.stage, Stage::Serving(serving) if serving.has_call() || self.inbox.has_next())
+    }
+
+    /// Takes a frame without its length.
     ///
     /// # Errors
     /// The frame is malformed.
-    pub fn receive(&mut self, now: Time, frame: &[u8]) -> Result<bool, Closed> {
+    pub fn receive(&mut self, now: Time, frame: &[u8]) -> Result<(), Closed> {
         self.inbox.heard_at = now;
         if let Stage::AwaitsHello { .. } = self.stage {
             let handshake = Handshake::new(Hello::decode(frame)?, &self.peer, now);
             self.stage = Stage::Handshake(Box::new(handshake));
-            return Ok(false);
+            return Ok(());
         }
         let (xid, request) = Request::decode(frame)?;
         if request == Request::Ping {
             self.inbox.pings += 1;
-            return Ok(false);
+            return Ok(());
         }
         self.inbox.bytes += frame.len();
+        self.inbox.unadmitted += 1;
         self.inbox.requests.push_back((xid, request, frame.len()));
-        Ok(true)
+        Ok(())
+    }
+
+    /// Lets the received requests go on, in order, as long as the rate limit allows one more. Pings
+    /// need no admission.
+    pub fn admit(&mut self, mut allows: impl FnMut() -> bool) {
+        while self.inbox.unadmitted > 0 && allows() {
+            self.inbox.unadmitted -= 1;
+        }
     }
 
     /// Takes the response to a read or a proposal. It has an effect once a [`View`] includes the

@@ -8,7 +8,8 @@ use quorate_types::{Principal, ReplicaId, SessionKey};
 use crate::input::Input;
 
 pub(super) fn command(session: SessionKey, input: &mut Input<'_>) -> Command {
-    Command::Audit(match input.below(5) {
+    Command::Audit(match input.below(6) {
+        5 => AuditCommand::ListZnodes,
         0 => return Command::Names(NameCommand::Adopt { session }),
         1 => AuditCommand::DownloadSnapshot,
         2 => AuditCommand::Denied {

@@ -76,6 +76,7 @@ impl World {
             },
             3 => TreeCommand::Import {
                 clears: input.flag(),
+                completes: input.below(4) > 0,
                 zxid: Zxid(input.number(9) as i64),
                 znodes: input.several(|input| ImportedZnode {
                     path: path(input),

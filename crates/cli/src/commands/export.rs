@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use quorate_client::api::{Znode, ZnodeAcl};
 use serde_json::json;
 
-use super::import::zookeeper::list_all;
+use super::import::zookeeper::{in_use, list_all};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
@@ -49,7 +49,17 @@ impl ExportArgs {
                 "name another directory; ZooKeeper would replay an old log over the snapshot";
             return Err(Failure::new(Code::Conflict, message).with_hint(hint).into());
         }
-        let (znodes, zxid) = list_all(&context.client()?).await?;
+        let tree = list_all(&context.client()?).await?;
+        if tree.ephemeral > 0 {
+            return Err(in_use(&tree).into());
+        }
+        if tree.is_incomplete {
+            let failure = Failure::new(Code::Conflict, "an import of the tree has not ended");
+            return Err(failure
+                .with_hint("its ensemble still has all znodes")
+                .into());
+        }
+        let (znodes, zxid) = (tree.znodes, tree.zxid);
         // The upper half is ZooKeeper's epoch.
         let path = folder.join(format!("snapshot.{:x}", ((zxid >> 32) + 1) << 32));
         let write = || -> std::io::Result<()> {
@@ -65,7 +75,7 @@ impl ExportArgs {
         match context.format() {
             Format::Json => output::json(&json!({ "znodes": znodes.len(), "file": path }))?,
             Format::Table => output::line(format!(
-                "wrote {} znodes to `{}`; see --help for the next steps",
+                "wrote {} znodes to `{}`, all as persistent ones; see --help for the next steps",
                 znodes.len(),
                 path.display()
             ))?,

@@ -141,6 +141,9 @@ pub(crate) struct ServerArgs {
     /// Under access control, the user of clients there that show no certificate.
     #[arg(long, value_name = "NAME", help_heading = "ZooKeeper")]
     zookeeper_user: Option<String>,
+    /// The digest login that no ACL binds, like ZooKeeper's `superDigest` [default: none].
+    #[arg(long, value_name = "USER:HASH", help_heading = "ZooKeeper")]
+    zookeeper_super_digest: Option<String>,
     /// Size limit of a request, like `jute.maxbuffer`; at most 8 MiB [default: 1048575].
     #[arg(long, value_name = "BYTES", help_heading = "ZooKeeper")]
     zookeeper_request_bytes_max: Option<usize>,
@@ -250,6 +253,7 @@ impl ServerArgs {
                 listen: self.zookeeper_listen,
                 tls: self.zookeeper_tls,
                 user: self.zookeeper_user,
+                super_digest: self.zookeeper_super_digest,
                 request_bytes_max: self.zookeeper_request_bytes_max,
                 session_timeout_ms_max: self.zookeeper_session_timeout_ms_max,
             },

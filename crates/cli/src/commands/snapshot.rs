@@ -87,6 +87,7 @@ struct Summary {
     kv_revision: u64,
     keys: u64,
     kv_bytes: u64,
+    znodes: u64,
     sessions: u64,
     groups: u64,
     file_bytes: u64,
@@ -104,13 +105,14 @@ impl Summary {
             kv_revision: summary.kv_revision,
             keys: summary.keys,
             kv_bytes: summary.kv_bytes,
+            znodes: summary.znodes,
             sessions: summary.sessions,
             groups: summary.groups,
             file_bytes,
         }
     }
 
-    fn lines(&self) -> [String; 8] {
+    fn lines(&self) -> [String; 9] {
         [
             format!(
                 "members      {}; cluster epoch {}",
@@ -124,6 +126,7 @@ impl Summary {
                 "key space    {} keys at revision {}, {} bytes with its history",
                 self.keys, self.kv_revision, self.kv_bytes
             ),
+            format!("ZooKeeper    {} znodes", self.znodes),
             format!("groups       {}", self.groups),
             format!("sessions     {}, leases included", self.sessions),
             format!(

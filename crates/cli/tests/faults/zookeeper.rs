@@ -243,8 +243,10 @@ fn a_full_tree_takes_writes_again_after_a_deletion() {
     let small = create("/small", b"", Create::PERSISTENT);
     assert_eq!(session.call(&small).unwrap(), Err(Code::QUOTA_EXCEEDED));
     servers.shows("ZooKeeper's clients cannot add data");
+    assert_ne!(servers.cluster.run(&["kv", "put", "a", "b"]).code, 0);
     ok(&mut session, &delete("/large"));
     ok(&mut session, &small);
+    servers.cluster.run(&["kv", "put", "a", "b"]).ok();
 }
 
 #[test]
@@ -319,6 +321,52 @@ fn a_certificate_is_an_identity_for_acls() {
     let read = connect("other").call(&Request::read(ReadKind::Data, "/hbase"));
     assert_eq!(read.unwrap(), Err(Code::NO_AUTH));
     assert!(Client::connect(servers.socket(0), &Hello::new(40_000)).is_err());
+    eventually("the log names the cause", || {
+        let log = std::fs::read_to_string(servers.cluster.log_path(0)).unwrap();
+        log.contains("TLS fails").then_some(())
+    });
+}
+
+#[test]
+fn the_super_user_passes_every_acl() {
+    let digest = quorate_zookeeper::digest_of(b"super:pw").name;
+    let servers = Servers::start(1, &[&format!("--zookeeper-super-digest={digest}")]);
+    let (mut app, mut admin) = (servers.open(0), servers.open(0));
+    ok(&mut app, &log_in());
+    ok(&mut app, &protected("/private"));
+    for (secret, is_allowed) in [(&b"super:guess"[..], false), (b"super:pw", true)] {
+        let (scheme, secret) = ("digest".into(), secret.to_vec());
+        ok(&mut admin, &Request::Auth { scheme, secret });
+        let (path, acl, version) = ("/private".into(), vec![Acl::anyone(Perms::ALL)], -1);
+        let reset = admin.call(&Request::Write(Write::SetAcl { path, acl, version }));
+        assert_eq!(reset.unwrap().is_ok(), is_allowed);
+    }
+}
+
+#[test]
+fn a_close_takes_effect_although_its_client_does_not_wait_for_the_reply() {
+    let servers = Servers::start(1, &[]);
+    for _ in 0..20 {
+        let mut session = servers.open(0);
+        session.send(&Request::Close);
+        session.flush().unwrap();
+    }
+    // Before they would expire.
+    servers.shows(" 0 sessions");
+}
+
+#[test]
+fn pings_pass_requests_that_wait_for_the_rate_limit() {
+    let servers = Servers::start(1, &[]);
+    let mut session = servers.open(0);
+    servers
+        .cluster
+        .run(&["overload", "limit", "anonymous", "1"])
+        .ok();
+    (0..100).for_each(|_| session.send(&Request::read(ReadKind::Stat, "/")));
+    session.send(&Request::Ping);
+    while session.receive().unwrap() != Incoming::Pong {}
+    assert!(session.in_flight() > 50);
 }
 
 #[test]
@@ -352,6 +400,11 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
             .ok()
             .contains("301 znodes can be copied")
     );
+    let small = Servers::start(1, &["--quota-backend-bytes=100000"]);
+    let mut dry_run = small
+        .cluster
+        .quorate(&["import", "zookeeper", "--dry-run", "--from", &from]);
+    run(dry_run.arg("--from-logins").arg(&logins)).fails(2, "the quota leaves");
     import(&[]).fails(4, r#"ephemeral znodes, such as "/live""#);
     ok(&mut app, &delete("/live"));
     assert!(import(&[]).ok().contains("verified 301 znodes"));
@@ -367,13 +420,13 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     ok(&mut moved, &log_in());
     assert_eq!(data_of(&mut moved, "/queue"), data_of(&mut app, "/queue"));
     assert_eq!(ok(&mut moved, &item), ok(&mut app, &item));
-    import(&["--replace"]).fails(4, "have sessions with Quorate");
+    import(&["--replace"]).fails(4, "clients use Quorate: session");
 }
 
 #[test]
 fn a_restore_keeps_the_tree_and_ends_its_sessions() {
     let mut old = Servers::start(1, &[]);
-    let mut session = old.open(0);
+    let mut session = old.connect(0, &Hello::new(10_000));
     ok(&mut session, &create("/kept", b"1", Create::PERSISTENT));
     let file = old.cluster.directory().join("backup").display().to_string();
     old.cluster.run(&["snapshot", "save", &file]).ok();
@@ -395,11 +448,14 @@ fn a_restore_keeps_the_tree_and_ends_its_sessions() {
     let options = Vec::from_iter(options.map(|word| word.to_str().unwrap()));
     let options = options.windows(2).filter(|pair| kept.contains(&pair[0]));
     run(quorate()
-        .args(["snapshot", "restore", &file])
+        .args(["snapshot", "restore", &file, "--ttl-longest", "1s"])
         .args(options.flatten()))
     .ok();
+    let began = std::time::Instant::now();
     new.start_server(0, &[]);
     let mut fresh = new.open(0);
+    // The old session may have taken a lock after the snapshot.
+    assert!(began.elapsed() >= Duration::from_secs(9));
     assert!(data_of(&mut fresh, "/kept").is_ok());
     assert!(fresh.resumption().zxid_seen > session.resumption().zxid_seen);
     let resumed = Client::connect(new.socket(0), &session.resumption());

@@ -29,7 +29,8 @@ impl Client {
     }
 
     /// Adds znodes with their versions, after deleting all others if `clears`. The tree's zxid
-    /// rises to `zxid`.
+    /// rises to `zxid`. ZooKeeper's clients get no session until
+    /// [`complete_import`](Self::complete_import).
     ///
     /// # Errors
     /// `Denied`: the caller is no administrator. `Invalid`: a znode exists, lacks its parent, or has
@@ -40,8 +41,18 @@ impl Client {
         zxid: i64,
         znodes: &[Znode],
     ) -> Result<Done, Error> {
-        let request = |mutation| ImportZnodes::new(mutation, clears, zxid, znodes.to_vec());
+        let request = |mutation| ImportZnodes::new(mutation, clears, zxid, znodes.to_vec(), false);
         self.change("import znodes", ApiClient::import_znodes, request)
+            .await
+    }
+
+    /// Opens the imported tree to ZooKeeper's clients.
+    ///
+    /// # Errors
+    /// `Denied`: the caller is no administrator.
+    pub async fn complete_import(&self) -> Result<Done, Error> {
+        let request = |mutation| ImportZnodes::new(mutation, false, 0, Vec::new(), true);
+        self.change("complete the import", ApiClient::import_znodes, request)
             .await
     }
 }

@@ -36,6 +36,7 @@ pub(crate) fn commands() -> Vec<Command> {
             address: "10.0.0.8:40000".into(),
         }),
         write_znodes(),
+        Command::Audit(quorate_coord::AuditCommand::ListZnodes),
     ]
 }
 
@@ -62,6 +63,7 @@ fn import_znodes() -> Command {
         clears: true,
         zxid: Zxid(1 << 32),
         znodes: vec![znode],
+        completes: true,
     })
 }
 

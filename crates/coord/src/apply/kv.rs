@@ -131,8 +131,11 @@ impl State {
         if self.has(Rule::SizeLimits) {
             self.check_amplification(op)?;
         }
-        let sessions = &self.sessions;
-        let lives = |id: u64| (sessions.get(SessionId(id))).is_some_and(|lease| !lease.revoked);
+        let (sessions, tree) = (&self.sessions, &self.tree);
+        let lives = |id: u64| {
+            (sessions.get(SessionId(id)))
+                .is_some_and(|lease| !lease.revoked && tree.client(lease.key.id).is_none())
+        };
         let reply = self.kv.execute(op, &lives)?;
         Ok(Reply::Kv {
             revision: self.kv.revision(),

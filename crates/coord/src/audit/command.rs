@@ -32,11 +32,16 @@ pub enum AuditCommand {
     Endorse(Box<(PublicKey, Endorsement)>),
     /// The caller asks to move the servers' leader, perhaps to a certain server.
     TransferLeader(Option<ReplicaId>),
+    /// The caller reads the whole tree, whatever its ACLs say.
+    ListZnodes,
 }
 
 impl Subcommand for AuditCommand {
     fn feature_level(&self) -> FeatureLevel {
-        Rule::ServerAuditItems.level()
+        match self {
+            Self::ListZnodes => Rule::Tree.level(),
+            _ => Rule::ServerAuditItems.level(),
+        }
     }
 
     fn needs(&self) -> Needs<'_> {
@@ -55,6 +60,7 @@ impl Subcommand for AuditCommand {
                 let to = to.map(|server| server.0);
                 Some((Message::TransferLeader { to }, vec![Subject::Servers]))
             }
+            Self::ListZnodes => Some((Message::ListZnodes, Vec::new())),
             Self::Endorse(_) => None,
         }
     }
@@ -64,7 +70,7 @@ impl Subcommand for AuditCommand {
             Self::Denied { user, call, .. } => {
                 user.as_ref().map_or(0, |caller| caller.as_str().len()) + call.len()
             }
-            Self::DownloadSnapshot | Self::TransferLeader(_) => 0,
+            Self::DownloadSnapshot | Self::TransferLeader(_) | Self::ListZnodes => 0,
             Self::Endorse(_) => size_of::<(PublicKey, Endorsement)>(),
         }
     }

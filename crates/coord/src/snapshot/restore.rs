@@ -72,13 +72,15 @@ impl State {
     ///
     /// Sessions without a node stay, with their keys; their TTL begins again when a leader is
     /// elected. Those of ZooKeeper's clients cannot be resumed, and end after that TTL.
-    /// Sessions of nodes are over. No group has a leader until the longest TTL, stretched,
+    /// Sessions of nodes are over. No group has a leader, and the tree no new session,
+    /// until the longest TTL, stretched,
     /// has passed in the new cluster's time.
     #[must_use]
     pub fn restored(mut self, restore: &Restore) -> Self {
         let sessions = self.sessions.iter();
-        let nodes = sessions.filter(|session| session.node.is_some());
-        let longest = nodes.map(|session| session.ttl_ms).max().unwrap_or(0);
+        let holders = sessions
+            .filter(|session| session.node.is_some() || self.tree.client(session.key.id).is_some());
+        let longest = holders.map(|session| session.ttl_ms).max().unwrap_or(0);
         let longest = Duration::from_millis(longest.max(restore.ttl_ms_longest));
         let wait = restore.drift.stretch(longest);
         let wait_ms = u64::try_from(wait.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);

@@ -9,7 +9,6 @@ use crate::access::{AccessStore, AccessWriter, Roles};
 use crate::audit::RecordStore;
 use crate::audit::orders::AuditReader;
 use crate::audit::writer::AuditWriter;
-use crate::command::AlarmKind;
 use crate::divergences::DivergenceStore;
 use crate::groups::group::Group;
 use crate::groups::{GroupReader, GroupStore, GroupWriter};
@@ -93,7 +92,7 @@ impl State {
 
     pub(crate) fn tree_writer(&mut self) -> TreeWriter<'_> {
         TreeWriter {
-            is_full: self.is_alarmed(AlarmKind::NoSpace),
+            granting_from: self.groups.granting_from(),
             now: self.now(),
             tree: Arc::make_mut(&mut self.tree),
             sessions: &mut self.sessions,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_record::Subject;
 use quorate_text::Message;
-use quorate_types::{Action, FeatureLevel, SessionKey};
+use quorate_types::{Action, ClusterTime, FeatureLevel, SessionKey};
 use serde::{Deserialize, Serialize};
 
 use crate::command::permissions::Needs;
@@ -63,6 +63,8 @@ pub enum TreeCommand {
         zxid: Zxid,
         /// Parents come before their children.
         znodes: Vec<ImportedZnode>,
+        /// Until an import with this, no session can be opened.
+        completes: bool,
     },
 }
 
@@ -151,8 +153,8 @@ impl TreeCommand {
 pub(crate) struct TreeWriter<'a> {
     pub(crate) tree: &'a mut TreeStore,
     pub(crate) sessions: &'a mut SessionStore,
-    /// Whether the alarm NOSPACE is on.
-    pub(crate) is_full: bool,
+    /// Until then, clients of a cluster that was restored may believe in locks that it has lost.
+    pub(crate) granting_from: ClusterTime,
     pub(crate) now: Now,
 }
 
@@ -171,6 +173,7 @@ impl TreeWriter<'_> {
                 address,
             } => {
                 validate::ttl(*timeout_ms)?;
+                self.check_open()?;
                 let user = &envelope.principal;
                 let session = self.sessions.open(self.now, cx, user, *timeout_ms, None)?;
                 let client = Client {
@@ -202,7 +205,7 @@ impl TreeWriter<'_> {
                 let caller = Caller {
                     session: session.id,
                     identities,
-                    is_full: *is_full || self.is_full,
+                    is_full: *is_full,
                     now: self.now.time,
                     wall_ms: envelope.wall.0.cast_signed(),
                 };
@@ -213,7 +216,12 @@ impl TreeWriter<'_> {
                 clears,
                 zxid,
                 znodes,
-            } => self.tree.import(*clears, *zxid, znodes),
+                completes,
+            } => {
+                let imported = self.tree.import(*clears, *zxid, znodes)?;
+                self.tree.is_incomplete = !completes;
+                Ok(imported)
+            }
         }
     }
 
@@ -228,6 +236,14 @@ impl TreeWriter<'_> {
             if revoked.is_err() {
                 self.tree.end_session(session, now, &mut unheard);
             }
+        }
+    }
+
+    fn check_open(&self) -> Result<(), Rejection> {
+        match self.granting_from.ms_since(self.now.time) {
+            _ if self.tree.is_incomplete => Err(Rejection::TreeIncomplete),
+            0 => Ok(()),
+            left_ms => Err(Rejection::TreeRestored { left_ms }),
         }
     }
 

@@ -15,13 +15,14 @@ use crate::tree::{
 
 impl Serialize for TreeStore {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        (self.zxid, &self.clients, &self.znodes).serialize(to)
+        (self.zxid, self.is_incomplete, &self.clients, &self.znodes).serialize(to)
     }
 }
 
 #[derive(Deserialize)]
 struct Stored(
     Zxid,
+    bool,
     #[serde(deserialize_with = "bounded::map")] OrdMap<SessionId, Arc<Client>>,
     #[serde(deserialize_with = "read_znodes")] Loading,
 );
@@ -51,9 +52,10 @@ fn read_znodes<'de, D: Deserializer<'de>>(from: D) -> Result<Loading, D::Error> 
 
 impl<'de> Deserialize<'de> for TreeStore {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let Stored(zxid, clients, Loading(tree)) = Stored::deserialize(from)?;
+        let Stored(zxid, is_incomplete, clients, Loading(tree)) = Stored::deserialize(from)?;
         Ok(Self {
             zxid,
+            is_incomplete,
             clients,
             ..tree
         })
@@ -96,7 +98,7 @@ impl TreeStore {
     /// Asserts that the indexes match the znodes. O(n).
     pub(crate) fn assert_indexes(&self) {
         let mut twin = Self::without_znodes(self.zxid);
-        twin.clients = self.clients.clone();
+        (twin.is_incomplete, twin.clients) = (self.is_incomplete, self.clients.clone());
         for (key, znode) in &self.znodes {
             twin.insert(key.clone(), Znode::clone(znode));
         }

@@ -72,13 +72,16 @@ impl World {
         self.apply(RequestKey::Unkeyed, command)
     }
 
-    fn open(&mut self) -> SessionKey {
-        let opened = self.run(Command::Tree(TreeCommand::Open {
+    fn try_open(&mut self) -> Outcome {
+        self.run(Command::Tree(TreeCommand::Open {
             timeout_ms: 4_000,
             password: PasswordHash([7; 16]),
             address: "host:1".into(),
-        }));
-        match opened {
+        }))
+    }
+
+    fn open(&mut self) -> SessionKey {
+        match self.try_open() {
             Ok(Reply::Tree(TreeReply::Attached { session, .. })) => session,
             other => panic!("{other:?}"),
         }
@@ -129,6 +132,7 @@ impl World {
             clears,
             zxid: Zxid(1 << 33),
             znodes: paths.iter().map(znode).collect(),
+            completes: true,
         }))
     }
 }
@@ -307,6 +311,14 @@ fn restore_raises_the_zxid_and_keeps_ephemerals_until_their_sessions_expire() {
     let refused = world.send(session, 2, &[set("/a", "")]);
     assert!(matches!(refused, Err(Rejection::SessionRevoked { .. })));
     assert_eq!((world.has("/a"), world.has("/b")), (true, false));
+    // The old session may have taken a lock after the snapshot.
+    world.advance(4_000);
+    assert!(matches!(
+        world.try_open(),
+        Err(Rejection::TreeRestored { .. })
+    ));
+    world.advance(100);
+    world.open();
 }
 
 #[test]
@@ -323,6 +335,21 @@ fn import_keeps_versions_and_sequence_counters() {
     assert_eq!((stat.version, stat.pzxid), (3, Zxid((1 << 33) + 1)));
     let refused = world.import(true, &[]);
     assert_eq!(refused, Err(Rejection::TreeInUse { sessions: 1 }));
+}
+
+#[test]
+fn no_session_opens_on_a_partly_imported_tree() {
+    let mut world = World::new();
+    let begun = TreeCommand::Import {
+        clears: true,
+        zxid: Zxid(0),
+        znodes: Vec::new(),
+        completes: false,
+    };
+    world.run(Command::Tree(begun)).unwrap();
+    assert_eq!(world.try_open(), Err(Rejection::TreeIncomplete));
+    world.import(false, &[]).unwrap();
+    world.open();
 }
 
 #[test]

@@ -61,7 +61,10 @@ pub(super) fn of_rejection(rejection: &Rejection) -> ApiError {
         Rejection::CannotChangeShard { .. } | Rejection::CannotSteerDivergence { .. } => {
             ApiErrorKind::WrongPhase
         }
-        Rejection::TreeSessionMoved | Rejection::TreeInUse { .. } => ApiErrorKind::WrongPhase,
+        Rejection::TreeSessionMoved
+        | Rejection::TreeInUse { .. }
+        | Rejection::TreeIncomplete
+        | Rejection::TreeRestored { .. } => ApiErrorKind::WrongPhase,
         Rejection::CannotImport { .. } => ApiErrorKind::Invalid,
         // The native API has no commands for the key space; the etcd API converts these itself.
         Rejection::Kv(_) => ApiErrorKind::Internal,

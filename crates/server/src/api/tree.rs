@@ -1,7 +1,8 @@
 //! The tree of ZooKeeper's protocol, for operators: its status, and copies in both directions.
 
-use quorate_coord::Command;
 use quorate_coord::tree::{self, Acl, Id, ImportedZnode, Perms, Stat, TreeCommand, Zxid};
+use quorate_coord::{AuditCommand, Command, Rule};
+use quorate_replica::Refusal;
 use quorate_replica::admission::Use;
 use quorate_types::Action;
 use quorate_wire::api::{
@@ -12,6 +13,7 @@ use super::{ApiState, Caller, refusal};
 
 /// A page ends with the znode that reaches this size.
 const PAGE_BYTES: usize = 256 << 10;
+const CLIENTS_NAMED: usize = 10;
 
 fn exported(path: String, znode: &tree::Znode) -> Znode {
     let entry = |Acl { perms, id }: &Acl| {
@@ -80,6 +82,18 @@ impl ApiState {
     ) -> Result<ZnodePage, ApiError> {
         let read = self.read(caller, Freshness::default(), Action::ChangeAccess, Some(""));
         let version = read.await?;
+        let (needed, in_force) = (Rule::Tree.level(), version.state.feature_level());
+        if in_force < needed {
+            return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));
+        }
+        if request.after.is_none() && version.state.record().is_recorded() {
+            let listing = Command::Audit(AuditCommand::ListZnodes);
+            let recorded = self.propose_as(&caller.context, caller.principal.clone(), listing);
+            recorded
+                .await
+                .then_some(())
+                .ok_or_else(|| refusal::of(Refusal::NoLeader))?;
+        }
         let _permit = self.admit_list(caller).await?;
         let tree = version.state.tree();
         let (mut znodes, mut bytes, mut next) = (Vec::new(), 0, None);
@@ -95,8 +109,20 @@ impl ApiState {
             }
         }
         (self.calls.admission.check(Use::Answer(bytes))).map_err(refusal::of)?;
-        let sessions = tree.sessions().len() as u64;
-        Ok(ZnodePage::new(tree.zxid().0, znodes, next, sessions))
+        let clients = tree
+            .sessions()
+            .take(CLIENTS_NAMED)
+            .filter_map(|id| Some(format!("session {} at {}", id.0, tree.client(id)?.address)));
+        let quota_bytes = self.quota_bytes.unwrap_or(u64::MAX);
+        Ok(ZnodePage::new(
+            tree.zxid().0,
+            znodes,
+            next,
+            clients.collect(),
+            tree.ephemeral_count() as u64,
+            tree.is_incomplete(),
+            quota_bytes.saturating_sub(version.state.kv().size_bytes()),
+        ))
     }
 
     pub(super) async fn import_znodes(
@@ -119,6 +145,7 @@ impl ApiState {
             clears: request.clears,
             zxid: Zxid(request.zxid),
             znodes: request.znodes.into_iter().map(imported).collect(),
+            completes: request.completes,
         });
         self.done(caller, request.mutation, command).await
     }

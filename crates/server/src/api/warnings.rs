@@ -69,8 +69,13 @@ fn of_zookeeper(api: &super::ApiState) -> Vec<Warning> {
         return Vec::new();
     };
     let full = "its quota is used up, so ZooKeeper's clients cannot add data: delete znodes, compact the key space, or raise `quota_backend_bytes`";
+    let state = &api.publisher.version().state;
     let warnings = [
-        crate::zookeeper::is_full(api, &api.publisher.version().state)
+        (state.tree().is_incomplete()).then(|| {
+            let message = quorate_coord::Rejection::TreeIncomplete.to_string();
+            Warning::new("zookeeper_incomplete", message)
+        }),
+        crate::zookeeper::is_full(api, state)
             .then(|| Warning::new("zookeeper_full", full.to_owned())),
         port.recent_refusal().map(|why| {
             let message = format!("it has turned away a ZooKeeper client at {why}");

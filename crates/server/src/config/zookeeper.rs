@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use quorate_types::Principal;
 use quorate_zookeeper::{TIMEOUT_MS_MAX, TIMEOUT_MS_MIN};
 use serde::{Deserialize, Serialize};
@@ -24,6 +26,8 @@ pub struct ZooKeeperConfig {
     pub tls: bool,
     /// The user of clients without a certificate.
     pub user: Option<Principal>,
+    /// The digest identity that no ACL binds.
+    pub super_digest: Option<String>,
     /// The largest request.
     pub request_bytes_max: usize,
     /// The longest session timeout.
@@ -40,6 +44,8 @@ pub struct ZooKeeperFile {
     pub tls: Option<bool>,
     /// The user of clients without a certificate. Default: `anonymous`.
     pub user: Option<String>,
+    /// The digest identity that no ACL binds, as `user:hash`. Default: none.
+    pub super_digest: Option<String>,
     /// The largest request. Default: 1048575.
     pub request_bytes_max: Option<usize>,
     /// The longest session timeout. Default: 40000.
@@ -61,6 +67,19 @@ fn within<T: PartialOrd + std::fmt::Display>(
     }
 }
 
+/// The error does not repeat the value, which may be a password.
+fn check_digest(digest: String) -> Result<String, ConfigError> {
+    let hash = (digest.split_once(':')).and_then(|(_, hash)| STANDARD.decode(hash).ok());
+    match hash.is_some_and(|sha1| sha1.len() == 20) {
+        true => Ok(digest),
+        false => Err(ConfigError::invalid(
+            "zookeeper.super_digest",
+            "...",
+            "write `super:`, and the output of: printf super:PASSWORD | openssl sha1 -binary | base64",
+        )),
+    }
+}
+
 impl ZooKeeperFile {
     /// Whether it sets nothing.
     #[must_use]
@@ -73,6 +92,7 @@ impl ZooKeeperFile {
             listen: over.listen.or(self.listen),
             tls: over.tls.or(self.tls),
             user: over.user.or(self.user),
+            super_digest: over.super_digest.or(self.super_digest),
             request_bytes_max: over.request_bytes_max.or(self.request_bytes_max),
             session_timeout_ms_max: (over.session_timeout_ms_max).or(self.session_timeout_ms_max),
         }
@@ -116,6 +136,7 @@ impl ZooKeeperFile {
             listen,
             tls: self.tls.unwrap_or(has_certificate),
             user: user.transpose()?,
+            super_digest: self.super_digest.map(check_digest).transpose()?,
             request_bytes_max: within(
                 "zookeeper.request_bytes_max",
                 self.request_bytes_max.unwrap_or(REQUEST_BYTES_DEFAULT),
@@ -136,6 +157,7 @@ impl From<&ZooKeeperConfig> for ZooKeeperFile {
             listen: Some(config.listen.to_string()),
             tls: Some(config.tls),
             user: config.user.as_ref().map(Principal::to_string),
+            super_digest: config.super_digest.clone(),
             request_bytes_max: Some(config.request_bytes_max),
             session_timeout_ms_max: Some(config.session_timeout_ms_max),
         }

@@ -104,6 +104,8 @@ pub struct SavedSummary {
     pub keys: u64,
     /// Size of the key space with its history.
     pub kv_bytes: u64,
+    /// How many znodes there are beside the built-in ones.
+    pub znodes: u64,
     /// How many sessions there are, leases included.
     pub sessions: u64,
     /// How many groups there are.
@@ -198,6 +200,7 @@ impl Saved {
             kv_revision: self.state.kv().revision(),
             keys: self.state.kv().key_count(),
             kv_bytes: self.state.kv().size_bytes(),
+            znodes: (self.state.tree().count() - quorate_coord::tree::BUILT_IN_PATHS.len()) as u64,
             sessions: self.state.sessions().iter().count() as u64,
             groups: self.state.groups().iter().count() as u64,
             members: self

@@ -51,7 +51,10 @@ impl Etcd {
         let Some(max) = self.quota.bytes_max else {
             return Ok(());
         };
-        let found = self.api.publisher.version().state.data_bytes();
+        let (found, of_keys) = {
+            let state = &self.api.publisher.version().state;
+            (state.data_bytes(), state.kv().size_bytes())
+        };
         if cost == 0 || found + cost as u64 <= max {
             return Ok(());
         }
@@ -59,10 +62,13 @@ impl Etcd {
             Some(op) => check_rights(&self.api.publisher.version().state, caller, op)?,
             None => self.check_known(caller)?,
         }
-        // Boxed, or the future of every write would be larger.
-        let raising = Box::pin(self.raise_no_space(caller, found));
-        // The call is refused even if raising the alarm takes too long.
-        let _ = tokio::time::timeout(REACH_TIMEOUT, raising).await;
+        // Room that znodes take comes back without a person, so that needs no alarm.
+        if of_keys + cost as u64 > max {
+            // Boxed, or the future of every write would be larger.
+            let raising = Box::pin(self.raise_no_space(caller, found));
+            // The call is refused even if raising the alarm takes too long.
+            let _ = tokio::time::timeout(REACH_TIMEOUT, raising).await;
+        }
         Err(errors::of_kv(&KvError::NoSpace { found }))
     }
 

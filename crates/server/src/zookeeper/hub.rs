@@ -1,5 +1,6 @@
 //! Keeps the watches of all connections in step with the published version.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_coord::State;
@@ -11,7 +12,7 @@ use crate::publish::Publisher;
 #[derive(Default)]
 struct Shared {
     watches: Watches,
-    wakers: foldhash::HashMap<ConnectionId, Arc<Notify>>,
+    wakers: foldhash::HashMap<ConnectionId, (Arc<Notify>, SocketAddr)>,
 }
 
 #[derive(Default)]
@@ -37,7 +38,7 @@ impl Hub {
         }
         news.events.iter().for_each(|event| watches.note(event));
         let woken = watches.take_woken();
-        (woken.iter().filter_map(|id| wakers.get(id))).for_each(|waker| waker.notify_one());
+        (woken.iter().filter_map(|id| wakers.get(id))).for_each(|(waker, _)| waker.notify_one());
         let done = work(&version.state, watches);
         // The version may be the last reference to much memory.
         drop(shared);
@@ -53,8 +54,17 @@ impl Hub {
     }
 
     /// The result is notified when the connection has something to do.
-    pub(super) fn join(&self, id: ConnectionId) -> Arc<Notify> {
-        Arc::clone(self.lock().wakers.entry(id).or_default())
+    pub(super) fn join(&self, id: ConnectionId, address: SocketAddr) -> Arc<Notify> {
+        let waker = Arc::<Notify>::default();
+        self.lock().wakers.insert(id, (Arc::clone(&waker), address));
+        waker
+    }
+
+    /// The clients' addresses, sorted.
+    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
+        let mut addresses = Vec::from_iter(self.lock().wakers.values().map(|(_, at)| *at));
+        addresses.sort_unstable();
+        addresses
     }
 
     pub(super) fn leave(&self, id: ConnectionId, release: impl FnOnce(&mut Watches)) {

@@ -1,7 +1,7 @@
 //! Drives one [`Connection`]: moves its bytes, makes its calls, and counts its memory.
 //!
-//! No error code of the protocol means "later". So a connection that exceeds its rate limit or its
-//! memory is not read for a while.
+//! No error code of the protocol means "later". So requests above the rate limit wait, and a
+//! connection that exceeds its memory is not read for a while.
 
 use std::io;
 use std::pin::pin;
@@ -23,6 +23,7 @@ use super::{ZooKeeperPort, words};
 use crate::admission::footprint::Footprint;
 use crate::admission::{Counted, Intake, Origin, Overloaded};
 use crate::api::ApiState;
+use crate::contact::WATCH_LAG_MAX;
 use crate::context::CallContext;
 use crate::http::slots::Slot;
 use crate::{clock, witness};
@@ -30,6 +31,8 @@ use crate::{clock, witness};
 const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the last reply may take before the socket is closed.
 const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the requests of a client that has hung up are still carried out.
+const HANGUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Most clients are idle, so buffers begin small, and shrink again after large frames.
 const BUFFER_BYTES_MIN: usize = 2 << 10;
 const BUFFER_BYTES_KEPT: usize = 64 << 10;
@@ -45,6 +48,8 @@ pub(super) enum Ended {
     Socket(#[from] io::Error),
     #[error("memory is too short for its watches or answers; see docs/guides/memory.md")]
     NoMemory,
+    #[error("this server lags behind the leader")]
+    Lags,
 }
 
 /// A connection whose user is known.
@@ -61,6 +66,8 @@ struct Input {
     bytes: Vec<u8>,
     intake: Intake,
     paused_until: Time,
+    /// Until then, the rate limit admits nothing.
+    limited_until: Time,
 }
 
 struct Driver<'a> {
@@ -69,6 +76,8 @@ struct Driver<'a> {
     connection: Connection,
     input: Input,
     output: Output,
+    /// How much of the output was written.
+    written: usize,
     unsent: Option<Counted>,
     watches: usize,
 }
@@ -99,7 +108,10 @@ impl Accepted<'_> {
     }
 
     pub(super) fn is_serving(&self) -> bool {
-        witness::refusal(self.api).is_none() && !self.api.contact.is_cut_off()
+        let contact = &self.api.contact;
+        witness::refusal(self.api).is_none()
+            && !contact.is_cut_off()
+            && contact.check_lag(WATCH_LAG_MAX).is_ok()
     }
 
     /// Returns the bytes that are left to send.
@@ -120,18 +132,19 @@ impl Accepted<'_> {
                 bytes: first.to_vec(),
                 intake: Intake::new(&self.api.calls.admission, Budget::Other, held),
                 paused_until: Time::ZERO,
+                limited_until: Time::ZERO,
             },
             output: Output::default(),
+            written: 0,
             unsent: None,
             watches: 0,
         };
         let Err(ended) = driver.run(stream).await;
         (self.port).note_end(self.api, self.peer.address, &self.peer.user, &ended);
         match ended {
-            Ended::Protocol(Closed::Unanswered(_)) | Ended::Socket(_) | Ended::NoMemory => {
-                Vec::new()
-            }
-            Ended::Protocol(_) => std::mem::take(&mut driver.output.bytes),
+            Ended::Protocol(Closed::Unanswered(_)) => Vec::new(),
+            Ended::Protocol(_) => driver.output.bytes.split_off(driver.written),
+            _ => Vec::new(),
         }
     }
 
@@ -163,20 +176,31 @@ impl Driver<'_> {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let (accepted, context) = (self.accepted, self.context);
-        let woken = accepted.port.hub.join(accepted.peer.id);
+        let woken = accepted
+            .port
+            .hub
+            .join(accepted.peer.id, accepted.peer.address);
         let (mut reader, mut writer) = tokio::io::split(stream);
         let mut calls = FuturesUnordered::new();
         let (mut timer, mut timer_at) = (pin!(sleep(SLEEP_MAX)), Time::MAX);
         let mut is_flushed = true;
+        let mut hangup: Option<(Time, io::Error)> = None;
         loop {
             let now = clock::now();
-            let may_read = self.take_frames(now)?;
+            let may_read = self.take_frames(now)? && hangup.is_none();
             let was_full = !self.connection.has_room();
             let mut wake_at = self.advance(now)?;
             if was_full && self.connection.has_room() {
                 wake_at = now;
-            } else if self.input.paused_until > now {
-                wake_at = wake_at.min(self.input.paused_until);
+            }
+            let ends = [self.input.paused_until, self.input.limited_until].into_iter();
+            wake_at = ends.filter(|end| *end > now).fold(wake_at, Time::min);
+            if let Some((until, error)) = hangup.take() {
+                if now >= until || !self.connection.is_busy() {
+                    return Err(error.into());
+                }
+                self.note_written(self.output.bytes.len() - self.written);
+                (wake_at, hangup) = (wake_at.min(until), Some((until, error)));
             }
             calls.extend((self.output.calls.drain(..)).map(|call| accepted.call(context, call)));
             // A timer that fires too early does no harm, and moving it takes a lock.
@@ -184,7 +208,7 @@ impl Driver<'_> {
                 (timer.as_mut()).reset(Instant::now() + wake_at.since(now).min(SLEEP_MAX));
                 timer_at = wake_at;
             }
-            let unsent = &self.output.bytes;
+            let unsent = &self.output.bytes[self.written..];
             let writing = async {
                 match unsent.is_empty() {
                     true => writer.flush().await.map(|()| 0),
@@ -192,15 +216,19 @@ impl Driver<'_> {
                 }
             };
             tokio::select! {
-                written = writing, if !unsent.is_empty() || !is_flushed => {
-                    let written = written?;
-                    is_flushed = written == 0 || !accepted.port.config.tls;
-                    self.output.bytes.drain(..written);
-                    shrink(&mut self.output.bytes);
+                written = writing, if hangup.is_none() && (!unsent.is_empty() || !is_flushed) => {
+                    match written {
+                        Ok(written) => {
+                            is_flushed = written == 0 || !accepted.port.config.tls;
+                            self.note_written(written);
+                        }
+                        Err(error) => hangup = Some((clock::now() + HANGUP_TIMEOUT, error)),
+                    }
                 }
                 read = reader.read_buf(&mut self.input.bytes), if may_read => {
-                    if read? == 0 {
-                        return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+                    if !matches!(read, Ok(1..)) {
+                        let error = read.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into());
+                        hangup = Some((clock::now() + HANGUP_TIMEOUT, error));
                     }
                 }
                 Some((response, is_keep_alive)) = calls.next() => match is_keep_alive {
@@ -213,6 +241,15 @@ impl Driver<'_> {
                     timer_at = Time::MAX;
                 }
             }
+        }
+    }
+
+    /// Moves the rest of a large answer only when it has halved.
+    fn note_written(&mut self, bytes: usize) {
+        self.written += bytes;
+        if 2 * self.written >= self.output.bytes.len() {
+            self.output.bytes.drain(..std::mem::take(&mut self.written));
+            shrink(&mut self.output.bytes);
         }
     }
 
@@ -234,12 +271,17 @@ impl Driver<'_> {
                 break;
             };
             taken += 4 + length;
-            if self.connection.receive(now, frame)? {
-                requests += 1;
-                let rate =
-                    admission.check_rate(&self.context.origin, &version.state, peer.user.as_str());
-                input.pause_if(now, rate);
-            }
+            self.connection.receive(now, frame)?;
+        }
+        if now >= input.limited_until {
+            let (origin, user) = (&self.context.origin, peer.user.as_str());
+            self.connection.admit(|| {
+                match admission.check_rate(origin, &version.state, user) {
+                    Ok(()) => requests += 1,
+                    Err(refusal) => input.limited_until = retry_time(now, refusal),
+                }
+                now >= input.limited_until
+            });
         }
         api.metrics.zookeeper_requests.increment(requests);
         input.bytes.drain(..taken);
@@ -259,7 +301,7 @@ impl Driver<'_> {
             api, port, peer, ..
         } = self.accepted;
         let (had_session, before) = (self.connection.session().is_some(), self.output.bytes.len());
-        let (advanced, watches) = port.hub.with(&api.publisher, |state, watches| {
+        let (advanced, watches, timeout_ms) = port.hub.with(&api.publisher, |state, watches| {
             let is_full = super::is_full(api, state);
             let mut view = View {
                 state,
@@ -269,8 +311,16 @@ impl Driver<'_> {
             // The lock may have taken long, and an old time would let the connection speak late.
             let now = now.max(clock::now());
             let advanced = self.connection.advance(now, &mut view, &mut self.output);
-            (advanced, watches.count_of(peer.id))
+            let session = self.connection.session();
+            let timeout_ms = session.and_then(|key| Some(state.session(key.id)?.ttl_ms));
+            (advanced, watches.count_of(peer.id), timeout_ms)
         });
+        // Keep-alives pass the log, so nothing else shows that reads and events are old. The limit
+        // outlasts a change of the leader.
+        let lag_max = timeout_ms.map(|ms| WATCH_LAG_MAX.max(Duration::from_millis(ms / 2)));
+        if lag_max.is_some_and(|max| api.contact.check_lag(max).is_err()) {
+            return Err(Ended::Lags);
+        }
         let (admission, unsent) = (&api.calls.admission, self.output.bytes.len());
         if !had_session
             && self.connection.session().is_some()
@@ -300,21 +350,20 @@ impl Drop for Driver<'_> {
     }
 }
 
-impl Input {
-    fn pause_if(&mut self, now: Time, checked: Result<(), Overloaded>) {
-        if let Err(Overloaded { retry_after_ms }) = checked {
-            self.paused_until = now + Duration::from_millis(retry_after_ms);
-        }
-    }
+fn retry_time(now: Time, refusal: Overloaded) -> Time {
+    now + Duration::from_millis(refusal.retry_after_ms)
+}
 
+impl Input {
     /// Counts the requests that wait or are arriving against the memory for calls.
     fn count(&mut self, now: Time, bytes: usize) {
         if now >= self.paused_until {
             self.intake.clear();
-            if bytes >= SMALL_REQUEST_BYTES {
-                let fits = self.intake.grow_to(bytes);
-                self.pause_if(now, fits);
-                fits.unwrap_or_else(|_| self.intake.clear());
+            if bytes >= SMALL_REQUEST_BYTES
+                && let Err(refusal) = self.intake.grow_to(bytes)
+            {
+                self.intake.clear();
+                self.paused_until = retry_time(now, refusal);
             }
         }
     }

@@ -20,7 +20,7 @@ pub(super) async fn answer(accepted: &Accepted<'_>, first: [u8; 4]) -> Option<St
     }
     let Accepted { api, peer, .. } = accepted;
     // Until it has caught up, this server may not know of access control.
-    let is_serving = accepted.is_serving() && api.contact.has_caught_up();
+    let is_serving = accepted.is_serving();
     let may_view = || {
         let version = api.publisher.version();
         (version.state.roles()).allow(&peer.user, Action::View, Some(TREE_SCOPE))
@@ -36,7 +36,7 @@ pub(super) async fn answer(accepted: &Accepted<'_>, first: [u8; 4]) -> Option<St
             Ok(()) if word == "mntr" => mntr(accepted).await,
             Ok(()) => srvr(accepted, word == "stat"),
         },
-        _ => format!("{word} is not executed because it is not in the whitelist.\n"),
+        _ => format!("{word} is not supported. Try `stat`, `mntr` or `quorate status`.\n"),
     })
 }
 
@@ -54,13 +54,14 @@ fn mode(accepted: &Accepted<'_>) -> &'static str {
 fn srvr(accepted: &Accepted<'_>, lists_clients: bool) -> String {
     let version = accepted.api.publisher.version();
     let (tree, (connections, _)) = (version.state.tree(), accepted.port.usage());
-    let clients = match lists_clients {
-        true => format!(
-            "Clients:\n /{}[0](queued=0,recved=1,sent=0)\n\n",
-            accepted.peer.address
-        ),
-        false => String::new(),
-    };
+    let clients = lists_clients.then(|| {
+        let addresses = accepted.port.hub.addresses().into_iter();
+        let lines: String = addresses
+            .map(|address| format!(" /{address}[1]()\n"))
+            .collect();
+        format!("Clients:\n{lines}\n")
+    });
+    let clients = clients.unwrap_or_default();
     format!(
         "Zookeeper version: {VERSION}\n{clients}Connections: {connections}\nZxid: {:#x}\n\
          Mode: {}\nNode count: {}\n",

@@ -557,6 +557,8 @@ fn is_so(state: &State, rejection: &Rejection) -> bool {
         | Rejection::MayNotReport { .. }
         | Rejection::Kv(_)
         | Rejection::TreeSessionMoved
+        | Rejection::TreeIncomplete
+        | Rejection::TreeRestored { .. }
         | Rejection::TreeInUse { .. }
         | Rejection::CannotImport { .. }
         | Rejection::Denied { .. }

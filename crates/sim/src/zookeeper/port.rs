@@ -153,6 +153,7 @@ impl Port {
             address: SocketAddr::from(([127, 0, 0, 1], 1)),
             user: user(),
             subject: None,
+            super_user: None,
             password: random.u128(..).to_le_bytes(),
             timeout_ms_max: TIMEOUT_MS,
         };
@@ -192,6 +193,7 @@ impl Port {
                 return Ok(false);
             };
             served.connection.receive(now, &frame)?;
+            served.connection.admit(|| true);
             is_due = true;
         }
         if is_due {

@@ -44,7 +44,7 @@ extensible! {
 }
 
 impl Znode {
-    /// Its approximate encoded size.
+    /// A bound of its encoded size, and of what it counts against the quota.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         let acl = self.acl.iter();
@@ -89,8 +89,14 @@ extensible! {
         znodes: Vec<Znode>,
         /// `None` after the last page.
         next: Option<String>,
-        /// How many sessions of ZooKeeper's clients are open.
-        sessions: u64,
+        /// Up to ten sessions of ZooKeeper's clients, each with its address, for people.
+        clients: Vec<String>,
+        /// How many znodes are ephemeral.
+        ephemeral: u64,
+        /// Whether an import has begun, and not ended.
+        is_incomplete: bool,
+        /// What the server's quota leaves for the tree.
+        room_bytes: u64,
     }
 }
 
@@ -105,5 +111,7 @@ extensible! {
         zxid: i64,
         /// Parents come before their children.
         znodes: Vec<Znode>,
+        /// Until a request with this, ZooKeeper's clients get no session.
+        completes: bool,
     }
 }

@@ -12,6 +12,6 @@ same_fields! {
     }
     TreeStatus <=> TreeStatusReply { listen, connections, watches, sessions, znodes, size_bytes }
     ListZnodes <=> ListZnodesRequest { after }
-    ZnodePage <=> ListZnodesReply { zxid, znodes, next, sessions }
-    ImportZnodes <=> ImportZnodesRequest { mutation, clears, zxid, znodes }
+    ZnodePage <=> ListZnodesReply { zxid, znodes, next, clients, ephemeral, is_incomplete, room_bytes }
+    ImportZnodes <=> ImportZnodesRequest { mutation, clears, zxid, znodes, completes }
 }

@@ -2219,8 +2219,14 @@ pub struct ListZnodesReply {
     pub znodes: ::prost::alloc::vec::Vec<Znode>,
     #[prost(string, tag = "3")]
     pub next: ::prost::alloc::string::String,
-    #[prost(uint64, tag = "4")]
-    pub sessions: u64,
+    #[prost(string, repeated, tag = "4")]
+    pub clients: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "5")]
+    pub ephemeral: u64,
+    #[prost(bool, tag = "6")]
+    pub is_incomplete: bool,
+    #[prost(uint64, tag = "7")]
+    pub room_bytes: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchGroupsRequest {
@@ -3167,6 +3173,8 @@ pub struct ImportZnodesRequest {
     pub zxid: i64,
     #[prost(message, repeated, tag = "4")]
     pub znodes: ::prost::alloc::vec::Vec<Znode>,
+    #[prost(bool, tag = "5")]
+    pub completes: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -69,7 +69,12 @@ impl Attempts {
             Progress::Answered(index, result) if *index <= state.applied().0 => {
                 return std::mem::replace(result, Ok(None)).map(Some);
             }
-            _ if now >= self.give_up_at => return Err(Closed::Unanswered(self.refusal)),
+            _ if now >= self.give_up_at => {
+                return Err(match self.refusal {
+                    Some(level @ Refusal::FeatureLevel { .. }) => Closed::Refused(level),
+                    other => Closed::Unanswered(other),
+                });
+            }
             Progress::Due(at) if *at <= now => {
                 out.calls.push(self.call.clone());
                 self.progress = Progress::Sent;

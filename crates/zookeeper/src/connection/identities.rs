@@ -40,7 +40,12 @@ pub(super) fn of_peer(peer: &Peer) -> Arc<[Id]> {
 }
 
 /// Adds a login. A wrong password is no error: it gives an identity that no ACL names.
-pub(super) fn log_in(ids: &mut Arc<[Id]>, scheme: &str, secret: &[u8]) -> Result<(), Closed> {
+pub(super) fn log_in(
+    ids: &mut Arc<[Id]>,
+    super_user: Option<&Id>,
+    scheme: &str,
+    secret: &[u8],
+) -> Result<(), Closed> {
     if scheme != "digest" {
         // The connection has had these from its start.
         let is_known = ids.iter().any(|id| &*id.scheme == scheme);
@@ -55,6 +60,7 @@ pub(super) fn log_in(ids: &mut Arc<[Id]>, scheme: &str, secret: &[u8]) -> Result
         let what = "more than 16 identities, or one of more than 256 bytes";
         return Err(Closed::Unsupported(what));
     }
-    *ids = ids.iter().cloned().chain([login]).collect();
+    let unbound = (super_user == Some(&login)).then(|| Id::new(Id::SUPER, ""));
+    *ids = ids.iter().cloned().chain(unbound).chain([login]).collect();
     Ok(())
 }

@@ -16,6 +16,8 @@ pub(super) struct Reader<'a> {
     pub(super) connection: ConnectionId,
     pub(super) session: SessionId,
     pub(super) identities: &'a [Id],
+    /// Counts the znodes that reads visit.
+    pub(super) visits: &'a mut usize,
 }
 
 impl<'a> Reader<'a> {
@@ -55,6 +57,7 @@ impl<'a> Reader<'a> {
             ReadKind::Children | ReadKind::ChildrenAndStat => {
                 let znode = self.find(path, Perms::READ)?;
                 self.watch(read, Modes::CHILDREN);
+                *self.visits += znode.stat().children as usize;
                 let names = self.tree.children(path).map(|(name, _)| name.into());
                 let stat = (read.kind == ReadKind::ChildrenAndStat).then(|| znode.stat());
                 Ok(Reply::Children(names.collect(), stat))
@@ -68,13 +71,14 @@ impl<'a> Reader<'a> {
                 } else {
                     path
                 };
-                let own = self.tree.ephemerals_of(self.session);
+                let own = (self.tree.ephemerals_of(self.session)).inspect(|_| *self.visits += 1);
                 let paths = own.filter(|path| path.starts_with(prefix));
                 Ok(Reply::Children(paths.map(Path::from).collect(), None))
             }
             ReadKind::DescendantCount => {
                 self.find(path, Perms::READ)?;
                 let count = self.tree.descendant_count(path);
+                *self.visits += count;
                 Ok(Reply::Number(i32::try_from(count).unwrap_or(i32::MAX)))
             }
         }

@@ -25,6 +25,8 @@ const OUTPUT_BYTES_MAX: usize = 128 << 10;
 /// as bulk, and the session keeps its outcome.
 const BATCH_BYTES_MAX: usize = 14 << 10;
 const BATCH_REQUESTS_MAX: usize = 128;
+/// After visiting this many znodes, a connection lets the others have their turn.
+const VISITS_PER_TURN: usize = 10_000;
 
 /// What a handshake has got.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +59,7 @@ pub(super) struct Serving {
     id: ConnectionId,
     attachment: Attachment,
     identities: Arc<[Id]>,
+    super_user: Option<Id>,
     lease: Lease,
     /// Until it is sent. It makes the client believe in its session, so it needs the lease, too.
     welcome: Option<Welcome>,
@@ -65,6 +68,8 @@ pub(super) struct Serving {
     replies: VecDeque<(ReplyHeader, Result<Reply, Code>)>,
     /// The zxid of the last reply.
     zxid_sent: Zxid,
+    /// The znodes that the reads of this turn have visited.
+    visits: usize,
 }
 
 impl Serving {
@@ -73,16 +78,22 @@ impl Serving {
             id: peer.id,
             attachment,
             identities: identities::of_peer(peer),
+            super_user: peer.super_user.clone(),
             lease: Lease::new(attachment.session, attachment.timeout),
             welcome: Some(welcome),
             call: None,
             replies: VecDeque::new(),
             zxid_sent: Zxid(0),
+            visits: 0,
         }
     }
 
     pub(super) fn session(&self) -> SessionKey {
         self.attachment.session
+    }
+
+    pub(super) fn has_call(&self) -> bool {
+        self.call.is_some()
     }
 
     pub(super) fn on_response(&mut self, now: Time, response: Response) {
@@ -105,19 +116,23 @@ impl Serving {
             return Err(self.say_goodbye(closed, view, out));
         }
         self.poll_call(now, view, out)?;
+        self.visits = 0;
         if self.lease.may_send(now) {
             self.serve(now, inbox, view, out)?;
         }
         let has_replies = self.welcome.is_some()
             || inbox.pings > 0
             || !self.replies.is_empty()
-            || self.call.is_none() && !inbox.requests.is_empty();
+            || self.call.is_none() && inbox.has_next();
         let ready = match (has_replies, view.watches.has_unsent(self.id)) {
             (true, _) if has_room(out) => Ready::Replies,
             (_, true) => Ready::Events,
             _ => Ready::Nothing,
         };
         let renew_at = self.lease.renew(now, inbox.heard_at, ready, out);
+        if self.visits >= VISITS_PER_TURN {
+            return Ok(now);
+        }
         Ok((self.call.as_ref()).map_or(renew_at, |(call, _)| renew_at.min(call.wake_at())))
     }
 
@@ -212,7 +227,11 @@ impl Serving {
         if !self.send_events(zxid, view, out) {
             return Ok(());
         }
-        while self.call.is_none() && has_room(out) && !inbox.requests.is_empty() {
+        while self.call.is_none()
+            && has_room(out)
+            && inbox.has_next()
+            && self.visits < VISITS_PER_TURN
+        {
             if !self.submit_writes(now, inbox, view.is_full) {
                 let (xid, request) = inbox.pop_if(|_, _| true).expect("it is not empty");
                 self.handle(now, ReplyHeader { xid, zxid }, request, view, out)?;
@@ -295,6 +314,7 @@ impl Serving {
             connection: self.id,
             session: self.attachment.session.id,
             identities: &self.identities,
+            visits: &mut self.visits,
         };
         let found = |is_there: bool| is_there.then_some(Reply::Empty).ok_or(Code::NO_WATCHER);
         let mut refuse = |code, closed| {
@@ -329,7 +349,8 @@ impl Serving {
                 Ok(Reply::Identities(names.collect()))
             }
             Request::Auth { scheme, secret } => {
-                if let Err(closed) = identities::log_in(&mut self.identities, &scheme, &secret) {
+                let (ids, super_user) = (&mut self.identities, self.super_user.as_ref());
+                if let Err(closed) = identities::log_in(ids, super_user, &scheme, &secret) {
                     return refuse(Code::AUTH_FAILED, closed);
                 }
                 // The client's watches are not restored yet, so its zxid must not rise.

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use quorate_client::Client;
-use quorate_client::api::{MESSAGE_BYTES_MAX, Znode};
+use quorate_client::api::{MESSAGE_BYTES_MAX, Znode, ZnodePage};
 use serde::Serialize;
 
 use self::source::{Source, Tree};
@@ -22,6 +22,10 @@ use crate::output::{self, Format};
 const CHUNK_BYTES: usize = 256 << 10;
 /// What a message needs beside one znode and the page before it.
 const ZNODE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 2 * CHUNK_BYTES;
+/// Above this, a znode can be written only with a larger `zookeeper.request_bytes_max`.
+const USUAL_BYTES_MAX: usize = 1 << 20;
+/// Containers and TTL nodes still expire after the applications have stopped.
+const LISTING_TRIES: usize = 3;
 
 pub(super) const STEPS: &str = "\
 Steps (docs/guides/zookeeper.md):
@@ -49,7 +53,7 @@ pub(super) struct ZooKeeperArgs {
     /// Private key of that certificate.
     #[arg(long, value_name = "FILE", requires = "from_cert")]
     from_key: Option<PathBuf>,
-    /// Delete the znodes that Quorate has, such as those of an interrupted import.
+    /// Delete the znodes that Quorate has.
     #[arg(long)]
     replace: bool,
     /// Only check that every znode can be read and copied.
@@ -62,6 +66,7 @@ struct Imported {
     znodes: usize,
     bytes: usize,
     ephemeral: usize,
+    replaced: usize,
     is_verified: bool,
 }
 
@@ -70,71 +75,119 @@ pub(crate) fn is_own_path(path: &str) -> bool {
     path == "/zookeeper" || path.starts_with("/zookeeper/")
 }
 
-/// Quorate's znodes in one version, parents first, and that version's zxid.
-pub(crate) async fn list_all(client: &Client) -> anyhow::Result<(Vec<Znode>, i64)> {
-    let mut page = client.list_znodes(None).await?;
-    let (mut znodes, zxid) = (Vec::new(), page.zxid);
-    loop {
-        if page.sessions > 0 || page.zxid != zxid {
-            let hint = "stop the applications, and wait for their session timeout; the console's view ZooKeeper shows who holds ephemeral znodes";
-            let message = "ZooKeeper clients have sessions with Quorate, and may change its tree";
-            return Err(Failure::new(Code::Conflict, message).with_hint(hint).into());
+/// All of Quorate's znodes in one version, as one page.
+pub(crate) async fn list_all(client: &Client) -> anyhow::Result<ZnodePage> {
+    for _ in 0..LISTING_TRIES {
+        let mut all = client.list_znodes(None).await?;
+        while let Some(after) = all.next.clone() {
+            let mut page = client.list_znodes(Some(after)).await?;
+            if page.zxid != all.zxid {
+                break;
+            }
+            all.znodes.append(&mut page.znodes);
+            all.next = page.next;
         }
-        znodes.append(&mut page.znodes);
-        match page.next {
-            Some(after) => page = client.list_znodes(Some(after)).await?,
-            None => return Ok((znodes, zxid)),
+        if all.next.is_none() {
+            return Ok(all);
         }
     }
+    let failure = Failure::new(Code::Conflict, "Quorate's tree keeps changing");
+    Err(failure
+        .with_hint("stop the applications that use it")
+        .into())
+}
+
+/// Names the clients that are in the way.
+pub(crate) fn in_use(tree: &ZnodePage) -> Failure {
+    let message = format!("ZooKeeper clients use Quorate: {}", tree.clients.join(", "));
+    let hint = "stop them, and wait for their session timeout; `quorate session revoke` ends one";
+    Failure::new(Code::Conflict, message).with_hint(hint)
 }
 
 impl ZooKeeperArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (client, source) = (context.client()?, Source::new(self)?);
-        let (present, _) = list_all(&client).await?;
-        let is_foreign = |znode: &&Znode| znode.path != "/" && !is_own_path(&znode.path);
-        if let Some(znode) = present.iter().find(is_foreign).filter(|_| !self.replace) {
-            let message = format!("Quorate already has znodes, such as {:?}", znode.path);
-            let failure = Failure::new(Code::Conflict, message);
-            return Err(failure.with_hint("--replace deletes them all").into());
-        }
+        let present = list_all(&client).await?;
+        let replaced = self.check_destination(&present)?;
         let tree = source.read().await?;
-        check_sizes(&tree.znodes)?;
+        let bytes = check_sizes(&tree.znodes, present.room_bytes)?;
+        if replaced > 0 && tree.znodes.len() == 1 && !present.is_incomplete {
+            let message = format!("the ensemble is empty, and would replace {replaced} znodes");
+            return Err(Failure::usage(message).with_hint("check --from").into());
+        }
         if !self.dry_run {
             refuse_sessions(&tree)?;
             write(&client, &tree).await?;
             verify(&client, &source, &tree).await?;
+            client.complete_import().await?;
         }
-        let imported = Imported {
-            znodes: tree.znodes.len(),
-            bytes: tree.znodes.iter().map(Znode::size_bytes).sum(),
-            ephemeral: tree.ephemeral.len(),
-            is_verified: !self.dry_run,
+        let (znodes, ephemeral) = (tree.znodes.len(), tree.ephemeral.len());
+        let replacing = match replaced {
+            0 => String::new(),
+            _ => format!(" in place of Quorate's {replaced}"),
         };
-        let Imported { znodes, .. } = imported;
         match (context.format(), self.dry_run) {
-            (Format::Json, _) => output::json(&imported)?,
+            (Format::Json, _) => output::json(&Imported {
+                znodes,
+                bytes,
+                ephemeral,
+                replaced,
+                is_verified: !self.dry_run,
+            })?,
             (Format::Table, true) => output::line(format!(
-                "{znodes} znodes can be copied; {} ephemeral ones must end first; nothing was written",
-                imported.ephemeral
+                "{znodes} znodes can be copied{replacing}; {ephemeral} ephemeral ones must end first; nothing was written"
             ))?,
             (Format::Table, false) => output::line(format!(
-                "copied and verified {znodes} znodes; start the applications with Quorate's addresses"
+                "copied and verified {znodes} znodes{replacing}; start the applications with Quorate's addresses"
             ))?,
         }
         Ok(0)
     }
+
+    /// Returns how many znodes the import deletes.
+    fn check_destination(&self, present: &ZnodePage) -> Result<usize, Failure> {
+        if !present.clients.is_empty() {
+            return Err(in_use(present));
+        }
+        let paths = present.znodes.iter().map(|znode| &znode.path);
+        let paths = Vec::from_iter(paths.filter(|path| *path != "/" && !is_own_path(path)));
+        match paths.first() {
+            Some(path) if !self.replace && !present.is_incomplete => {
+                let count = paths.len();
+                let message = format!("Quorate already has znodes: {count}, such as {path:?}");
+                Err(Failure::new(Code::Conflict, message).with_hint("--replace deletes them all"))
+            }
+            _ => Ok(paths.len()),
+        }
+    }
 }
 
-fn check_sizes(znodes: &[Znode]) -> Result<(), Failure> {
-    let Some(large) = (znodes.iter()).find(|znode| znode.size_bytes() > ZNODE_BYTES_MAX) else {
-        return Ok(());
-    };
-    let (path, bytes) = (&large.path, large.size_bytes());
-    let message =
-        format!("znode {path:?} has {bytes} bytes, and an import takes at most {ZNODE_BYTES_MAX}");
-    let hint = "save its data and empty it; after the import, write them through Quorate's port";
-    Err(Failure::usage(message).with_hint(hint))
+/// Returns the size of all.
+fn check_sizes(znodes: &[Znode], room_bytes: u64) -> Result<usize, Failure> {
+    let largest = znodes
+        .iter()
+        .map(|znode| (znode.size_bytes(), &znode.path))
+        .max();
+    match largest {
+        Some((bytes, path)) if bytes > ZNODE_BYTES_MAX => {
+            let message = format!(
+                "znode {path:?} has {bytes} bytes, and an import takes at most {ZNODE_BYTES_MAX}"
+            );
+            let hint =
+                "save its data and empty it; after the import, write them through Quorate's port";
+            return Err(Failure::usage(message).with_hint(hint));
+        }
+        Some((bytes, path)) if bytes > USUAL_BYTES_MAX => output::note(format!(
+            "note: znode {path:?} has {bytes} bytes: set `zookeeper.request_bytes_max` as high as the ensemble's `jute.maxbuffer`"
+        )),
+        _ => {}
+    }
+    let bytes = znodes.iter().map(Znode::size_bytes).sum();
+    if bytes as u64 > room_bytes {
+        let message = format!("the znodes have {bytes} bytes, and the quota leaves {room_bytes}");
+        return Err(Failure::usage(message).with_hint("raise `quota_backend_bytes` on the servers"));
+    }
+    Ok(bytes)
 }
 
 fn refuse_sessions(tree: &Tree) -> Result<(), Failure> {
@@ -157,14 +210,18 @@ async fn write(client: &Client, tree: &Tree) -> anyhow::Result<()> {
     });
     for (at, chunk) in chunks.enumerate() {
         let written = client.import_znodes(at == 0, tree.zxid, chunk).await;
-        written.context("the copy is incomplete: run the import again with --replace")?;
+        let progress = match at {
+            0 => "begin the copy",
+            _ => "the copy is incomplete, and is not served until an import has succeeded",
+        };
+        written.context(progress)?;
     }
     Ok(())
 }
 
 /// Reads both sides again. The source must not have changed since it was copied.
 async fn verify(client: &Client, source: &Source, copied: &Tree) -> anyhow::Result<()> {
-    let (mut copy, _) = list_all(client).await?;
+    let mut copy = list_all(client).await?.znodes;
     copy.retain(|znode| !is_own_path(&znode.path));
     let Tree {
         znodes: mut original,
@@ -185,6 +242,6 @@ async fn verify(client: &Client, source: &Source, copied: &Tree) -> anyhow::Resu
     };
     let count = copied.znodes.len();
     let message = format!("copied {count} znodes, but {path:?} differs in the ensemble");
-    let hint = "something still writes to it: stop that, and run the import again with --replace";
+    let hint = "something still writes to it: stop that, and run the import again";
     Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
 }

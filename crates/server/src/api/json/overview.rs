@@ -165,8 +165,9 @@ impl Ask {
 
     fn filling_key_space(&self) -> Option<Warning> {
         let quota = self.api.history.quota_bytes?;
-        let percent = self.version.state.kv().size_bytes() / (quota / 100).max(1);
-        let message = format!("the key space has {percent} % of its quota; see `quorate advise`");
+        let percent = self.version.state.data_bytes() / (quota / 100).max(1);
+        let message =
+            format!("keys and znodes have {percent} % of the quota; see `quorate advise`");
         (percent >= QUOTA_PERCENT_MAX).then(|| Warning::new("key_space_fills", message))
     }
 

@@ -82,6 +82,9 @@ impl Source {
             None => String::new(),
         };
         let logins = logins.lines().filter(|line| !line.trim().is_empty());
+        if logins.clone().any(|login| !login.contains(':')) {
+            return Err(Failure::usage("--from-logins: write `user:password` on each line").into());
+        }
         Ok(Self {
             addresses,
             logins: logins.map(str::to_owned).collect(),
@@ -110,7 +113,10 @@ impl Source {
             }
         }
         let message = format!("no ZooKeeper answers: {}", errors.join("; "));
-        let hint = "check --from; a port with TLS needs --from-cacert";
+        let hint = match self.tls {
+            Some(_) => "check --from; the ensemble may want --from-cert and --from-key",
+            None => "check --from; a port with TLS needs --from-cacert",
+        };
         Err(Failure::new(exit::Code::Unavailable, message).with_hint(hint))
     }
 
@@ -172,7 +178,7 @@ fn read_tree(connection: &mut Connection) -> anyhow::Result<Tree> {
 }
 
 fn unreadable(path: &str, what: &str) -> anyhow::Error {
-    let hint = "give --from-logins a file with the application's digest login, or the super user's";
+    let hint = "give --from-logins a file with the super user's login or the application's, or give the application's certificate as --from-cert";
     let message = format!("the ensemble does not show {what} of znode {path:?}");
     Failure::usage(message).with_hint(hint).into()
 }
