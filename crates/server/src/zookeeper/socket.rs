@@ -25,6 +25,7 @@ use crate::admission::{Counted, Intake, Origin, Overloaded};
 use crate::api::ApiState;
 use crate::contact::WATCH_LAG_MAX;
 use crate::context::CallContext;
+use crate::http::pacer::yield_to_ready;
 use crate::http::slots::Slot;
 use crate::{clock, witness};
 
@@ -203,6 +204,10 @@ impl Driver<'_> {
                 (wake_at, hangup) = (wake_at.min(until), Some((until, error)));
             }
             calls.extend((self.output.calls.drain(..)).map(|call| accepted.call(context, call)));
+            // It has used up its turn. Its socket is always ready, so it would not yield there.
+            if wake_at <= clock::now() {
+                yield_to_ready().await;
+            }
             // A timer that fires too early does no harm, and moving it takes a lock.
             if wake_at < timer_at {
                 (timer.as_mut()).reset(Instant::now() + wake_at.since(now).min(SLEEP_MAX));
