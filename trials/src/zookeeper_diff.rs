@@ -36,7 +36,7 @@ pub(crate) struct Options {
     /// Number of Quorate servers; sessions move between them.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=5))]
     servers: u8,
-    /// ZooKeeper's jars, as Java's class path (default: `mvn` fetches those of 3.9.6).
+    /// ZooKeeper's jars, as Java's class path (default: `mvn` fetches those of 3.9.7).
     #[arg(long, value_name = "JARS")]
     class_path: Option<String>,
     /// The quorate program (default: built from this tree).

@@ -2,7 +2,7 @@
 //!
 //! Only a test: it reads the `--help` of the binary that `cargo test --workspace` has just built.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use crate::workspace;
@@ -68,8 +68,9 @@ fn parse(page: &str, rest: &str) -> Shown {
 /// The `quorate` binary from the same build, if there is one.
 fn binary() -> Option<PathBuf> {
     let test = std::env::current_exe().expect("a test has a path");
-    let binary = test.parent().and_then(Path::parent)?.join("quorate");
-    binary.exists().then_some(binary)
+    // How deep the test lies in the profile's directory is up to cargo.
+    let mut candidates = test.ancestors().map(|folder| folder.join("quorate"));
+    candidates.find(|path| path.is_file())
 }
 
 #[test]

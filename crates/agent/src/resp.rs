@@ -46,7 +46,7 @@ pub fn split_address(address: &str) -> Option<(&str, u16)> {
         None => Some(host).filter(|it| !it.contains(':'))?,
     };
     let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || c == '/');
-    Some((host, port.parse().ok()?)).filter(|_| is_host)
+    is_host.then_some((host, port.parse().ok()?))
 }
 
 /// The reverse of [`split_address`].

@@ -114,7 +114,7 @@ async fn accept(listener: TcpListener, port: Arc<Port>) {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let limit = files.saturating_sub(FILES_RESERVED).clamp(16, CLIENTS_MAX);
     let places = Arc::new(Semaphore::new(limit as usize));
-    for id in 1.. {
+    for id in 1..i64::MAX {
         let Ok((stream, _)) = listener.accept().await else {
             sleep(ACCEPT_PAUSE).await;
             continue;

@@ -269,7 +269,7 @@ async fn accept_forever(
     let slots = Slots::new(connections_max, metrics.http_connections.clone());
     let redials = Arc::<Redials>::default();
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
-    for accepted in 0_u64.. {
+    for accepted in 0..u64::MAX {
         while connections.try_join_next().is_some() {}
         if accepted.is_multiple_of(ACCEPTS_TOGETHER) {
             yield_to_ready().await;

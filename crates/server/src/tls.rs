@@ -10,14 +10,13 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::config::TlsFiles;
-use crypto::provider;
 
 mod crypto;
 mod names;
 mod port;
 mod subject;
 
-pub use crypto::install_crypto;
+pub use crypto::{install_crypto, provider};
 pub(crate) use names::Names;
 pub(crate) use port::{Port, Ports};
 pub(crate) use subject::subject_of;

@@ -129,7 +129,7 @@ pub(crate) async fn serve_forever(
     });
     let slots = Slots::new(connections_max, api.metrics.zookeeper_connections.clone());
     let admission = &api.calls.admission;
-    for serial in 0.. {
+    for serial in 0..u64::MAX {
         while tasks.try_join_next().is_some() {}
         yield_to_ready().await;
         let (stream, address) = match listener.accept().await {

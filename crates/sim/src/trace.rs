@@ -100,12 +100,11 @@ pub fn mix(value: u64) -> u64 {
 #[must_use]
 pub fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hash = 0x243f_6a88_85a3_08d3 ^ bytes.len() as u64;
-    let mut chunks = bytes.chunks_exact(8);
-    for chunk in &mut chunks {
-        hash = mix(hash ^ u64::from_le_bytes(chunk.try_into().expect("eight bytes")));
+    let (chunks, rest) = bytes.as_chunks();
+    for chunk in chunks {
+        hash = mix(hash ^ u64::from_le_bytes(*chunk));
     }
     let mut tail = [0; 8];
-    let rest = chunks.remainder();
     tail[..rest.len()].copy_from_slice(rest);
     mix(hash ^ u64::from_le_bytes(tail))
 }

@@ -215,7 +215,7 @@ impl Answer {
                 leases.leases.sort_by_key(|lease| lease.id);
             }
             Self::HashKv(hash) => hash.hash = 0,
-            Self::Authenticate(token) => token.token.truncate(0),
+            Self::Authenticate(token) => token.token.clear(),
             Self::Alarm(alarm) => alarm
                 .alarms
                 .iter_mut()

@@ -211,8 +211,10 @@ impl Server {
         let is_fault = |error: &io::Error| Cause::of(error) != Cause::MasterDown;
         self.refusal = (last().err()).filter(|error| is_fault(error) && !info.loads_sync());
         if reads_settings && let Frame::Array(items) = last().map_err(explain_config)? {
-            let pairs = items.chunks_exact(2);
-            self.settings = pairs.map(|it| (text_of(&it[0]), text_of(&it[1]))).collect();
+            let pairs = items.as_chunks().0.iter();
+            self.settings = pairs
+                .map(|[name, value]| (text_of(name), text_of(value)))
+                .collect();
             self.settings_at = boot_time();
         }
         let reading = match self.clocks {

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::crypto::ring::default_provider;
+use rustls::crypto::CryptoProvider;
 use rustls::{ClientConfig, ServerConfig};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -17,6 +17,14 @@ use x509_parser::x509::X509Version;
 
 use super::{Stream, invalid, split_address};
 use trust::Trust;
+
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but builds with cargo alone"
+)]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
 
 /// PEM files.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -109,7 +117,7 @@ impl TlsFiles {
     }
 
     pub(crate) fn connector(&self) -> io::Result<TlsConnector> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+        let builder = ClientConfig::builder_with_provider(provider());
         let builder = builder
             .with_safe_default_protocol_versions()
             .map_err(wrong)?;
@@ -135,7 +143,7 @@ impl TlsFiles {
         let (chain, key) = self
             .identity()?
             .ok_or_else(|| invalid("give `cert` and `key`"))?;
-        let builder = ServerConfig::builder_with_provider(Arc::new(default_provider()));
+        let builder = ServerConfig::builder_with_provider(provider());
         let builder = builder
             .with_safe_default_protocol_versions()
             .map_err(wrong)?;

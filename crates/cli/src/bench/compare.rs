@@ -36,7 +36,7 @@ pub(super) struct CompareArgs {
     /// Directory for the servers' data; by default the system's directory for temporary files.
     #[arg(long, value_name = "DIR")]
     directory: Option<PathBuf>,
-    /// ZooKeeper's jars, as Java's class path; by default `mvn` fetches those of 3.9.6.
+    /// ZooKeeper's jars, as Java's class path; by default `mvn` fetches those of 3.9.7.
     #[arg(long, value_name = "JARS")]
     class_path: Option<String>,
     /// How long ZooKeeper gets load after each start, before it is measured.

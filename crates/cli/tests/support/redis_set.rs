@@ -15,11 +15,7 @@ pub(crate) fn has_redis() -> bool {
 }
 
 pub(crate) fn module() -> String {
-    let program = PathBuf::from(env!("CARGO_BIN_EXE_quorate"));
-    let path = program
-        .with_file_name("deps")
-        .join(quorate_fence::FILE_NAME);
-    format!("loadmodule {path:?}\n")
+    format!("loadmodule {:?}\n", env!("FENCE_MODULE"))
 }
 
 pub(crate) struct Node {

@@ -429,14 +429,11 @@ impl Run {
                 continue;
             }
             let checked = self.applied.entry(*id).or_default();
-            for at in *checked..replica.applied.len() {
+            for (at, applied) in replica.applied.iter().enumerate().skip(*checked) {
                 match self.committed.get(at) {
-                    Some(entry) => assert_eq!(
-                        *entry, replica.applied[at],
-                        "replica {id} applied another entry"
-                    ),
+                    Some(entry) => assert_eq!(entry, applied, "replica {id} applied another entry"),
                     None => {
-                        self.committed.push(replica.applied[at].clone());
+                        self.committed.push(applied.clone());
                         self.tally.committed += 1;
                     }
                 }

@@ -134,7 +134,7 @@ impl AuditWriter<'_> {
         if self.record.is_on {
             self.note_wall(envelope.wall);
             let is_internal = envelope.request == RequestKey::Internal;
-            let trace = Some(envelope.trace).filter(|_| is_internal);
+            let trace = is_internal.then_some(envelope.trace);
             let mut found = self.take_noted(cx, None, cx.events.len());
             found.changes.append(&mut cx.notes.decisions);
             self.add_items(&servers(), trace.unwrap_or_default(), found, cx.events);

@@ -93,7 +93,7 @@ impl Memory {
             &self.held.reservations
         });
         // Deciding and counting are one step, so that two threads cannot both take the last bytes.
-        let taken = total.fetch_update(Relaxed, Relaxed, |others| {
+        let taken = total.try_update(Relaxed, Relaxed, |others| {
             if is_renewal {
                 ledger.held.renewals = others as u64;
             } else {

@@ -222,7 +222,7 @@ fn unneeded_through(own: ReplicaId, snapshots: &SnapshotStore<OsDisk>) -> LogInd
     let of_witness = || {
         let newest = snapshots.metas().ok()?.pop()?;
         let (_, file_bytes) = snapshots.read_chunk(newest, 0, 0).ok()?;
-        let newest = Some(newest).filter(|_| file_bytes <= WITNESS_SNAPSHOT_BYTES_MAX)?;
+        let newest = (file_bytes <= WITNESS_SNAPSHOT_BYTES_MAX).then_some(newest)?;
         let decoded = snapshots.decode(newest, quorate_codec::read_snapshot);
         let (meta, _) = decoded.ok()?.ok()?;
         meta.configuration.is_witness(own).then_some(newest.index)

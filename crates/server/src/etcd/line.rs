@@ -365,7 +365,7 @@ impl Etcd {
 
     /// Keeps a lease alive while polled. If that fails, the key disappears from the line.
     async fn keep_own_alive(&self, session: SessionKey) {
-        for seq in 1.. {
+        for seq in 1..u64::MAX {
             tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
             let answered = self.api.calls.ask(Call::KeepAlive { session, seq }).await;
             if !matches!(answered, Answer::KeptAlive { .. }) {

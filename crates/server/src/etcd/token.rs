@@ -140,7 +140,7 @@ mod tests {
     fn no_byte_of_a_token_can_be_changed() {
         let text = token().sign(b"key");
         for at in 0..text.len() {
-            for byte in [b'0', b'1', b'f', b'.', b' '] {
+            for byte in *b"01f. " {
                 let mut changed = text.clone().into_bytes();
                 if changed[at] == byte {
                     continue;

@@ -38,7 +38,7 @@ pub(super) fn sample(api: &ApiState) -> Sample {
 
 pub(super) async fn sample_forever(api: Arc<ApiState>) {
     let mut saving: Option<JoinHandle<()>> = None;
-    for second in 1_u64.. {
+    for second in 1..u64::MAX {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
         if let Some(status) = api.calls.status().await {

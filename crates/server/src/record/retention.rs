@@ -51,12 +51,12 @@ pub(super) fn expired_at_level2(reader: &RecordReader) -> WallTime {
     };
     let files = reader.folder.firsts().into_iter();
     let items = files.flat_map(|first| reader.proven(first, reader.folder.read_from(first)));
-    let changes = items
+    let mut changes = items
         .flat_map(|it| Item::decode(&it))
         .filter(|it| it.changes.iter().any(sets_retention));
     WallTime(
         changes
-            .last()
+            .next_back()
             .map_or(0, |it| it.at.0.saturating_sub(KEPT_MS_MIN)),
     )
 }

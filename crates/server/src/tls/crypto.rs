@@ -19,7 +19,7 @@ use rustls::{Error, SignatureAlgorithm, SignatureScheme};
 use sha2::{Digest, Sha256, Sha384};
 
 static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
-    let ring = rustls::crypto::ring::default_provider();
+    let ring = ring_provider();
     Arc::new(CryptoProvider {
         signature_verification_algorithms: with_p521(ring.signature_verification_algorithms),
         key_provider: &Keys,
@@ -27,8 +27,17 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     })
 });
 
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but builds with cargo alone"
+)]
+fn ring_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// The cryptography of all TLS connections of a server.
-pub(super) fn provider() -> Arc<CryptoProvider> {
+#[must_use]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::clone(&PROVIDER)
 }
 
@@ -113,9 +122,7 @@ impl KeyProvider for Keys {
         };
         match p521 {
             Some(secret) => Ok(Arc::new(P521Key(Arc::new(secret.into())))),
-            None => rustls::crypto::ring::default_provider()
-                .key_provider
-                .load_private_key(key),
+            None => ring_provider().key_provider.load_private_key(key),
         }
     }
 }

@@ -8,7 +8,7 @@ use quorate_zookeeper::TIMEOUT_MS_MIN;
 use super::socket::Accepted;
 
 /// Clients choose features by the numbers at the beginning.
-const VERSION: &str = concat!("3.9.6-quorate-", env!("CARGO_PKG_VERSION"));
+const VERSION: &str = concat!("3.9.7-quorate-", env!("CARGO_PKG_VERSION"));
 /// Tools compare this text.
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";
 

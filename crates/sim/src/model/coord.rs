@@ -263,7 +263,7 @@ impl Model for Coord {
         let rank = |id| canon::session_rank(&world.state, id);
         for ghost in &world.ghosts {
             hash.write_u64(ghost.believes.map_or(u64::MAX, |key| rank(key.id.0)));
-            hash.write_u64(ghost.released.map_or(u64::MAX, |at| at));
+            hash.write_u64(ghost.released.unwrap_or(u64::MAX));
             hash.write_u64(u64::from(ghost.is_complete));
             hash.write_u64(ghost.reported.len() as u64);
             for (session, position) in &ghost.reported {

@@ -325,7 +325,7 @@ impl Model for Sets {
     fn actions(&self, state: &SetsState, out: &mut Vec<SetsAction>) {
         use SetsAction as Do;
         out.extend([Do::Poll, Do::Cancel]);
-        for at in 0..NODES {
+        for (at, node) in state.nodes.iter().enumerate() {
             out.extend(
                 [
                     Do::Propose,
@@ -336,7 +336,7 @@ impl Model for Sets {
                 ]
                 .map(|it| it(at)),
             );
-            if state.nodes[at].lead.is_some() {
+            if node.lead.is_some() {
                 out.extend([Do::Write, Do::Acknowledge, Do::Hear, Do::Confirm].map(|it| it(at)));
                 for follower in (0..NODES).filter(|it| *it != at) {
                     out.extend([

@@ -346,7 +346,7 @@ impl Filesystem for OneFile {
         }
     }
 
-    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         // No page cache between the loop device and us: only we decide what survives.
         reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO);
     }

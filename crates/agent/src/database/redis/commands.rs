@@ -164,20 +164,18 @@ pub(super) fn changes_of(words: &[Blob]) -> Vec<Change> {
         {
             whole(None, Effect::Unknown)
         }
-        ("MSET" | "MSETNX", pairs) => pairs
-            .chunks_exact(2)
-            .map(|it| part("SET", &[&it[0], &it[1]], None, assign(&it[1])))
+        ("MSET" | "MSETNX", pairs) => (pairs.as_chunks().0.iter())
+            .map(|[key, value]| part("SET", &[key, value], None, assign(value)))
             .collect(),
-        ("HSET" | "HMSET" | "HSETNX", [key, pairs @ ..]) => pairs
-            .chunks_exact(2)
-            .map(|it| part("HSET", &[key, &it[0], &it[1]], Some(&it[0]), assign(&it[1])))
+        ("HSET" | "HMSET" | "HSETNX", [key, pairs @ ..]) => (pairs.as_chunks().0.iter())
+            .map(|[field, value]| part("HSET", &[key, field, value], Some(field), assign(value)))
             .collect(),
         ("ZADD", [key, rest @ ..]) if let Some((options, pairs)) = split_scores(rest) => {
-            let one = |pair: &[Blob]| {
+            let one = |pair: &[Blob; 2]| {
                 let arguments: Vec<_> = [key].into_iter().chain(options).chain(pair).collect();
                 part("ZADD", &arguments, Some(&pair[1]), assign(&pair[0]))
             };
-            pairs.chunks_exact(2).map(one).collect()
+            pairs.as_chunks().0.iter().map(one).collect()
         }
         ("DEL" | "UNLINK", keys) => keys
             .iter()

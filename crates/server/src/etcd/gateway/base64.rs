@@ -37,7 +37,9 @@ pub(super) fn decode(text: &str) -> Result<Vec<u8>, Illegal> {
     };
     engine.decode(text).map_err(|error| Illegal {
         at: match error {
-            DecodeError::InvalidByte(at, _) | DecodeError::InvalidLastSymbol(at, _) => at,
+            DecodeError::InvalidByte(at, _) | DecodeError::InvalidLastSymbol { offset: at, .. } => {
+                at
+            }
             DecodeError::InvalidLength(_) | DecodeError::InvalidPadding => text.len(),
         },
     })
