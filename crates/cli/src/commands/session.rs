@@ -1,5 +1,7 @@
 //! `quorate session`: ends a node's session.
 
+use std::num::ParseIntError;
+
 use quorate_types::SessionId;
 
 use crate::context::Context;
@@ -16,11 +18,19 @@ pub(crate) struct SessionArgs {
 enum Verb {
     /// Revoke a session's tenures, and end it once its lease has expired.
     Revoke {
-        /// Number of the session, as in `quorate node list`.
+        /// Number of the session, as in `quorate node list`, or with `0x` as ZooKeeper's clients log it.
+        #[arg(value_parser = parse_session)]
         session: u64,
         #[command(flatten)]
         careful: Careful,
     },
+}
+
+fn parse_session(text: &str) -> Result<u64, ParseIntError> {
+    match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16),
+        None => text.parse(),
+    }
 }
 
 impl SessionArgs {

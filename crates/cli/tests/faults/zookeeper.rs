@@ -190,6 +190,18 @@ fn the_znode_of_a_silent_client_goes_although_its_connection_is_open() {
 }
 
 #[test]
+fn a_session_is_revoked_by_the_id_that_its_client_logs() {
+    let servers = Servers::start(1, &[]);
+    let (mut holder, mut other) = (servers.connect(0, &Hello::new(10_000)), servers.open(0));
+    ok(&mut holder, &create("/lock", b"", Create::EPHEMERAL));
+    let id = format!("{:#x}", holder.welcome().session);
+    (servers.cluster.run(&["session", "revoke", &id, "--yes"])).ok();
+    eventually("the lock is free", || {
+        (data_of(&mut other, "/lock") == Err(Code::NO_NODE)).then_some(())
+    });
+}
+
+#[test]
 fn a_server_without_a_quorum_sends_its_clients_away() {
     let mut servers = Servers::start(3, &[]);
     let mut session = servers.connect(0, &Hello::new(10_000));
@@ -298,7 +310,10 @@ fn a_certificate_is_an_identity_for_acls() {
         (roots.add(CertificateDer::from_pem_file(file("own-ca.pem")).unwrap())).unwrap();
         let chain = vec![CertificateDer::from_pem_file(file(&format!("{who}.pem"))).unwrap()];
         let key = PrivateKeyDer::from_pem_file(file(&format!("{who}.key"))).unwrap();
-        let config = rustls::ClientConfig::builder().with_root_certificates(roots);
+        let config = rustls::ClientConfig::builder_with_provider(quorate_server::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots);
         let config = Arc::new(config.with_client_auth_cert(chain, key).unwrap());
         eventually("the server accepts the session", || {
             let name = "127.0.0.1".try_into().unwrap();

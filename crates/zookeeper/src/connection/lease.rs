@@ -112,3 +112,35 @@ impl Lease {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::{DirectiveSeq, Revision, SessionId};
+
+    use super::*;
+
+    /// Whether a client that was last heard at the start is kept alive after some seconds.
+    fn is_renewed(ready: Ready, after_s: u64) -> bool {
+        let (id, created) = (SessionId(1), Revision(1));
+        let (session, start) = (SessionKey { id, created }, Time::ZERO);
+        let mut lease = Lease::new(session, Duration::from_secs(16));
+        let confirmation = Response::KeptAlive {
+            session,
+            seq: start.0,
+            ttl_ms: 16_000,
+            directive_seq: DirectiveSeq(0),
+        };
+        lease.on_response(start, &confirmation);
+        let mut out = Output::default();
+        lease.renew(start + Duration::from_secs(after_s), start, ready, &mut out);
+        !out.calls.is_empty()
+    }
+
+    #[test]
+    fn a_silent_client_is_kept_alive_only_for_what_it_waits_for() {
+        assert!(!is_renewed(Ready::Nothing, 5));
+        assert!(!is_renewed(Ready::Replies, 3), "they may still be sent");
+        assert!(is_renewed(Ready::Replies, 5) && is_renewed(Ready::Replies, 15));
+        assert!(is_renewed(Ready::Events, 5) && !is_renewed(Ready::Events, 7));
+    }
+}
