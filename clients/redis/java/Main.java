@@ -12,7 +12,7 @@ import org.redisson.config.Config;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Jedis;
-import redis.clients.jedis.JedisSentineled;
+import redis.clients.jedis.RedisSentinelClient;
 
 /** Writes to the primary and reads from a replica for ever, through Jedis, Lettuce or Redisson. */
 public final class Main {
@@ -26,7 +26,13 @@ public final class Main {
   private static Runnable jedis() {
     var config = DefaultJedisClientConfig.builder().password(PASSWORD).timeoutMillis(500).build();
     var sentinels = PORTS.stream().map(it -> new HostAndPort(HOST, it)).collect(Collectors.toSet());
-    var primary = new JedisSentineled("db", config, sentinels, config);
+    var primary =
+        RedisSentinelClient.builder()
+            .masterName("db")
+            .clientConfig(config)
+            .sentinels(sentinels)
+            .sentinelClientConfig(config)
+            .build();
     return () -> {
       primary.incr("jedis");
       // Jedis does not choose replicas by itself.
@@ -53,9 +59,9 @@ public final class Main {
   }
 
   private static Runnable redisson() {
-    var config = new Config();
+    var config = new Config().setPassword(PASSWORD);
     var servers = config.useSentinelServers().setMasterName("db").setTimeout(500).setRetryAttempts(0);
-    servers.setPassword(PASSWORD).setSentinelPassword(PASSWORD);
+    servers.setSentinelPassword(PASSWORD);
     PORTS.forEach(it -> servers.addSentinelAddress("redis://" + HOST + ":" + it));
     var client = Redisson.create(config);
     return () -> {

@@ -4,7 +4,6 @@ import signal
 import socket
 from abc import ABC, abstractmethod
 from pathlib import Path
-from typing import Optional
 
 from harness import install
 from harness.relay import Relays
@@ -23,7 +22,7 @@ class Cluster(ABC):
         self.connection_string = ",".join(self.addresses)
         self._running: dict[int, Process] = {}
         self._unreachable: set[int] = set()
-        self._relays: Optional[Relays] = None
+        self._relays: Relays | None = None
         self._commands: list[Command] = []
 
     @abstractmethod
@@ -45,7 +44,7 @@ class Cluster(ABC):
         self._commands = self._configure()
         self.restore()
 
-    def mode(self, server: int) -> Optional[str]:
+    def mode(self, server: int) -> str | None:
         """`leader` or `follower`, by the four-letter word `srvr`; `None` if it does not serve."""
         with socket.create_connection(("127.0.0.1", self.ports[server]), timeout=5) as connection:
             connection.sendall(b"srvr")
@@ -58,7 +57,7 @@ class Cluster(ABC):
         """Waits until one of the healthy servers leads and the others follow."""
         healthy = sorted(self._running.keys() - self._unreachable)
 
-        def settled() -> Optional[list[Optional[str]]]:
+        def settled() -> list[str | None] | None:
             modes = [self.mode(server) for server in healthy]
             is_settled = modes.count("leader") == 1 and modes.count("follower") == len(modes) - 1
             return modes if is_settled else None

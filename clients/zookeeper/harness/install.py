@@ -1,11 +1,9 @@
 """Installs and builds what the trials run, into `target/`, once for each state of the sources."""
 
 import hashlib
-import importlib.util
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -14,12 +12,18 @@ from harness.trial import Command, Failure
 ROOT = Path(__file__).resolve().parents[1]
 TRIALS = ROOT / "trials"
 TARGET = ROOT / "target"
+TOOLS = ROOT.parent / "tools"
 SHARED_JAVA = ROOT / "harness" / "java"
 
 
 def call(command: Command, cwd: Path = ROOT) -> None:
     if subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL).returncode != 0:
         raise Failure(f"failed: {' '.join(map(str, command))}")
+
+
+def require(*programs: str) -> None:
+    """Fails unless these toolchains are installed, in recent enough versions."""
+    call([TOOLS / "require", *programs])
 
 
 def debian(package: str, provides: str) -> None:
@@ -44,8 +48,7 @@ def build(folder: Path, sources: Sequence[Path], fill: Callable[[], None]) -> No
 
 def java(name: str) -> None:
     """Fetches the libraries of `trials/NAME/pom.xml`, and compiles the programs beside it."""
-    debian("default-jdk-headless", "javac")
-    debian("maven", "mvn")
+    require("java", "javac", "mvn")
     pom = TRIALS / name / "pom.xml"
     jars, classes = TARGET / name / "jars", TARGET / name / "classes"
     build(jars, [pom], lambda: call([
@@ -56,7 +59,7 @@ def java(name: str) -> None:
         sources += sorted(SHARED_JAVA.glob("*.java"))
         # The two lints that are off report the libraries' manifests and annotations.
         build(classes, [pom, *sources], lambda: call([
-            "javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none",
+            "javac", "--release", "25", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none",
             "-cp", f"{jars}/*", "-d", classes, *sources]))
 
 
@@ -70,21 +73,10 @@ def jvm(name: str, heap_mb: int, *classpath: Path) -> list[str]:
 
 def venv(name: str) -> None:
     """Installs `trials/NAME/requirements.txt` into `target/NAME`."""
-    requirements = TRIALS / name / "requirements.txt"
-
-    def fill() -> None:
-        if not importlib.util.find_spec("ensurepip"):
-            debian("python3-venv", "/usr/share/doc/python3-venv")
-        call([sys.executable, "-m", "venv", TARGET / name])
-        call([TARGET / name / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check",
-              "-r", requirements])
-
-    build(TARGET / name, [requirements], fill)
+    call([TOOLS / "venv", TRIALS / name / "requirements.txt", TARGET / name])
 
 
 def lint() -> None:
-    debian("flake8", "flake8")
-    debian("mypy", "mypy")
-    call(["flake8", "--max-line-length", "100", "run", "harness", "trials"])
-    call(["mypy", "--strict", "--cache-dir", TARGET / "mypy", "run",
+    call([TOOLS / "lint", "flake8", "--max-line-length", "100", "run", "harness", "trials"])
+    call([TOOLS / "lint", "mypy", "--strict", "--cache-dir", TARGET / "mypy", "run",
           *sorted(TRIALS.glob("*.py")), *sorted(TRIALS.glob("*/*.py"))])

@@ -6,7 +6,7 @@ The program's lines start with `@`, because libraries also print to stdout. Othe
 import queue
 import threading
 import time
-from typing import BinaryIO, Optional
+from typing import BinaryIO
 
 from harness.cluster import Cluster
 from harness.trial import Command, Failure, Trial, Unavailable
@@ -18,7 +18,7 @@ class Program:
     def __init__(self, trial: Trial, name: str, command: Command) -> None:
         self._trial = trial
         self._name = name
-        self._lines: queue.Queue[Optional[str]] = queue.Queue()
+        self._lines: queue.Queue[str | None] = queue.Queue()
         self._asking = threading.Lock()
         self.process = trial.spawn(name, command, piped=True)
         threading.Thread(target=self._read, args=(trial.log(name).open("ab", 0),),
@@ -41,7 +41,7 @@ class Program:
         except BrokenPipeError:
             raise Failure(f"{self._name} exited with {self.process.wait()}") from None
 
-    def receive(self) -> Optional[str]:
+    def receive(self) -> str | None:
         """Returns the next line, or `None` once the program has exited with 0."""
         deadline = time.monotonic() + TIMEOUT_S
         while time.monotonic() < deadline:

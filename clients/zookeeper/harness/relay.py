@@ -6,7 +6,6 @@ import socket
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import Optional
 
 from harness.trial import free_port
 
@@ -20,7 +19,7 @@ class Relays:
     def __init__(self, pids: Callable[[], dict[int, int]], ended: threading.Event) -> None:
         self._pids = pids
         self._ended = ended
-        self._cut_off: Optional[int] = None
+        self._cut_off: int | None = None
         self._changed = threading.Condition()
 
     def add(self, server: int, port: int) -> int:
@@ -31,7 +30,7 @@ class Relays:
         threading.Thread(target=self._accept, args=(listener, server, port), daemon=True).start()
         return relay_port
 
-    def cut_off(self, server: Optional[int]) -> None:
+    def cut_off(self, server: int | None) -> None:
         """Stops all traffic from and to `server`. `None` heals the cut."""
         with self._changed:
             self._cut_off = server
@@ -71,7 +70,7 @@ class Relays:
         with self._changed:
             self._changed.wait_for(lambda: self._cut_off not in ends)
 
-    def _dialler(self, near: socket.socket) -> Optional[int]:
+    def _dialler(self, near: socket.socket) -> int | None:
         """The server that owns the other end of `near`, unless it has closed that already."""
         ports = [f"{near.getpeername()[1]:04X}", f"{near.getsockname()[1]:04X}"]
         rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]

@@ -13,11 +13,9 @@ import urllib.request
 from collections.abc import Callable, Mapping, Sequence
 from http.client import HTTPException
 from pathlib import Path
-from typing import Optional, TypeVar, Union
 
-T = TypeVar("T")
-Command = Sequence[Union[str, Path]]
-Process = subprocess.Popen[bytes]
+type Command = Sequence[str | Path]
+type Process = subprocess.Popen[bytes]
 
 
 class Failure(Exception):
@@ -50,8 +48,8 @@ def free_port() -> int:
             return port
 
 
-def http(port: int, path: str, body: Optional[bytes] = None, *,
-         content_type: str = "application/json", method: Optional[str] = None) -> bytes:
+def http(port: int, path: str, body: bytes | None = None, *,
+         content_type: str = "application/json", method: str | None = None) -> bytes:
     """Sends one request to a local port. An answer other than a success is `Unavailable`."""
     headers = {"Content-Type": content_type, "Accept": "application/json"}
     request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, headers, method=method)
@@ -112,7 +110,7 @@ class Trial:
         return tails
 
     def spawn(self, name: str, command: Command, *, piped: bool = False,
-              env: Optional[Mapping[str, str]] = None) -> Process:
+              env: Mapping[str, str] | None = None) -> Process:
         """Starts a process that may exit. Its output is logged, except stdout if `piped`."""
         with self._lock, self.log(name).open("ab") as log:
             if self.ended.is_set():
@@ -125,7 +123,7 @@ class Trial:
         return process
 
     def start(self, name: str, command: Command, *,
-              env: Optional[Mapping[str, str]] = None) -> Process:
+              env: Mapping[str, str] | None = None) -> Process:
         """Starts a service. The trial fails if the service exits without `kill`."""
         process = self.spawn(name, command, env=env)
         self._services[process] = name
@@ -147,7 +145,7 @@ class Trial:
         self.ended.wait(seconds)
         self.check_services()
 
-    def wait_for(self, what: str, probe: Callable[[], Optional[T]], timeout: float = 300) -> T:
+    def wait_for[T](self, what: str, probe: Callable[[], T | None], timeout: float = 300) -> T:
         """Repeats `probe` until it returns something true, and returns that."""
         began = time.monotonic()
         last_error = ""

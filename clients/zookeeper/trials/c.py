@@ -10,11 +10,11 @@ PROGRAM = install.TARGET / "c" / "client"
 
 
 def prepare() -> None:
-    install.debian("gcc", "cc")
+    install.require("gcc")
     install.debian("libc6-dev", "/usr/include/stdio.h")
     install.debian("libzookeeper-mt-dev", "/usr/include/zookeeper/zookeeper.h")
     install.build(PROGRAM.parent, [SOURCE], lambda: install.call([
-        "cc", "-Wall", "-Wextra", "-Werror", "-DTHREADED", "-o", PROGRAM, SOURCE,
+        "gcc", "-std=c23", "-Wall", "-Wextra", "-Werror", "-DTHREADED", "-o", PROGRAM, SOURCE,
         "-lzookeeper_mt"]))
 
 

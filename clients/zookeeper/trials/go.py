@@ -11,7 +11,7 @@ PROGRAM = install.TARGET / "go" / "client"
 
 def prepare() -> None:
     def compile_client() -> None:
-        install.debian("golang-go", "go")
+        install.require("go")
         install.call(["go", "vet", "."], SOURCES)
         install.call(["go", "build", "-buildvcs=false", "-o", PROGRAM, "."], SOURCES)
 

@@ -1,5 +1,7 @@
 // Tries the C client against the servers in its argument. It talks to harness/program.py.
 
+#define _DEFAULT_SOURCE // for usleep
+
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,14 +10,14 @@
 #include <unistd.h>
 #include <zookeeper/zookeeper.h>
 
-#define PIPELINED 100
-#define OPEN (&ZOO_OPEN_ACL_UNSAFE)
+constexpr int PIPELINED = 100;
 
+#define OPEN (&ZOO_OPEN_ACL_UNSAFE)
 #define EQUAL(found, wanted) equal((found), (wanted), #found, __LINE__)
 #define OK(call) EQUAL(call, ZOK)
 #define AWAIT(condition)                                          \
-    for (time_t began = time(NULL); !(condition); usleep(10000)) \
-    equal(time(NULL) - began < 60, 1, #condition, __LINE__)
+    for (time_t began = time(nullptr); !(condition); usleep(10000)) \
+    equal(time(nullptr) - began < 60, 1, #condition, __LINE__)
 
 static atomic_int answers;
 
@@ -29,7 +31,7 @@ static void equal(long long found, long long wanted, const char *what, int line)
 static void request(const char *verb, const char *argument) {
     char answer[16];
     printf("@%s %s\n", verb, argument);
-    EQUAL(fgets(answer, sizeof answer, stdin) != NULL, 1);
+    EQUAL(fgets(answer, sizeof answer, stdin) != nullptr, 1);
 }
 
 // Stores the type of a node's event in the watch's context.
@@ -46,8 +48,8 @@ static void catch_up(zhandle_t *zk) {
 }
 
 static zhandle_t *open_session(const char *servers) {
-    zhandle_t *zk = zookeeper_init(servers, NULL, 30000, NULL, NULL, 0);
-    EQUAL(zk != NULL, 1);
+    zhandle_t *zk = zookeeper_init(servers, nullptr, 30000, nullptr, nullptr, 0);
+    EQUAL(zk != nullptr, 1);
     catch_up(zk);
     return zk;
 }
@@ -56,16 +58,16 @@ static void nodes(zhandle_t *zk) {
     char text[64];
     int length = sizeof text;
     struct Stat stat;
-    OK(zoo_create2(zk, "/c", NULL, -1, OPEN, ZOO_PERSISTENT, text, sizeof text, &stat));
+    OK(zoo_create2(zk, "/c", nullptr, -1, OPEN, ZOO_PERSISTENT, text, sizeof text, &stat));
     EQUAL(stat.czxid, stat.mzxid);
     OK(zoo_get(zk, "/c", 0, text, &length, &stat));
     EQUAL(length, -1);
-    EQUAL(zoo_create(zk, "/c", "", 0, OPEN, ZOO_PERSISTENT, NULL, 0), ZNODEEXISTS);
+    EQUAL(zoo_create(zk, "/c", "", 0, OPEN, ZOO_PERSISTENT, nullptr, 0), ZNODEEXISTS);
     EQUAL(zoo_set(zk, "/c", "x", 1, 5), ZBADVERSION);
     OK(zoo_create(zk, "/c/n-", "", 0, OPEN, ZOO_PERSISTENT_SEQUENTIAL, text, sizeof text));
     EQUAL(strcmp(text, "/c/n-0000000000"), 0);
-    OK(zoo_create(zk, "/c/container", "", 0, OPEN, ZOO_CONTAINER, NULL, 0));
-    OK(zoo_create_ttl(zk, "/c/ttl", "", 0, OPEN, ZOO_PERSISTENT_WITH_TTL, 3600000, NULL, 0));
+    OK(zoo_create(zk, "/c/container", "", 0, OPEN, ZOO_CONTAINER, nullptr, 0));
+    OK(zoo_create_ttl(zk, "/c/ttl", "", 0, OPEN, ZOO_PERSISTENT_WITH_TTL, 3600000, nullptr, 0));
     struct String_vector children;
     OK(zoo_get_children2(zk, "/c", 0, &children, &stat));
     EQUAL(children.count, 3);
@@ -78,7 +80,7 @@ static void transactions(zhandle_t *zk) {
     zoo_op_t ops[2];
     zoo_op_result_t results[2];
     struct Stat stat;
-    zoo_create_op_init(&ops[0], "/multi", "", 0, OPEN, ZOO_PERSISTENT, NULL, 0);
+    zoo_create_op_init(&ops[0], "/multi", "", 0, OPEN, ZOO_PERSISTENT, nullptr, 0);
     zoo_set_op_init(&ops[1], "/multi", "set", 3, 0, &stat);
     OK(zoo_multi(zk, 2, ops, results));
     EQUAL(stat.version, 1);
@@ -90,8 +92,8 @@ static void transactions(zhandle_t *zk) {
 }
 
 static void permissions(zhandle_t *owner, zhandle_t *other) {
-    OK(zoo_add_auth(owner, "digest", "ann:secret", 10, NULL, NULL));
-    OK(zoo_create(owner, "/private", "", 0, &ZOO_CREATOR_ALL_ACL, ZOO_PERSISTENT, NULL, 0));
+    OK(zoo_add_auth(owner, "digest", "ann:secret", 10, nullptr, nullptr));
+    OK(zoo_create(owner, "/private", "", 0, &ZOO_CREATOR_ALL_ACL, ZOO_PERSISTENT, nullptr, 0));
     EQUAL(zoo_set(other, "/private", "", 0, -1), ZNOAUTH);
 }
 
@@ -104,10 +106,10 @@ static void on_stat(int error, const struct Stat *stat, const void *context) {
 }
 
 static void pipeline(zhandle_t *zk) {
-    OK(zoo_create(zk, "/pipeline", "", 0, OPEN, ZOO_PERSISTENT, NULL, 0));
+    OK(zoo_create(zk, "/pipeline", "", 0, OPEN, ZOO_PERSISTENT, nullptr, 0));
     for (int version = 0; version < PIPELINED; version++) {
-        OK(zoo_aset(zk, "/pipeline", "", 0, version, on_stat, NULL));
-        OK(zoo_aexists(zk, "/pipeline", 0, on_stat, NULL));
+        OK(zoo_aset(zk, "/pipeline", "", 0, version, on_stat, nullptr));
+        OK(zoo_aexists(zk, "/pipeline", 0, on_stat, nullptr));
     }
     AWAIT(answers == 2 * PIPELINED);
 }
@@ -131,7 +133,7 @@ static void survive_kill(zhandle_t *holder, zhandle_t *other, const char *victim
 static void failover(zhandle_t *holder, zhandle_t *other) {
     static atomic_int event;
     struct Stat stat;
-    OK(zoo_create(holder, "/held", "", 0, OPEN, ZOO_EPHEMERAL, NULL, 0));
+    OK(zoo_create(holder, "/held", "", 0, OPEN, ZOO_EPHEMERAL, nullptr, 0));
     survive_kill(holder, other, zoo_get_current_server(holder));
     survive_kill(holder, other, "leader");
     OK(zoo_wexists(other, "/held", on_event, &event, &stat));
@@ -141,7 +143,7 @@ static void failover(zhandle_t *holder, zhandle_t *other) {
 
 int main(int argc, char **argv) {
     EQUAL(argc, 2);
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     zhandle_t *ann = open_session(argv[1]), *bob = open_session(argv[1]);
     nodes(ann);
     transactions(ann);
