@@ -8,6 +8,7 @@ from harness.trial import Failure, Process, Trial, free_port
 
 INSTANCE, PASSWORD = "trial", "secret"
 SETTINGS = {
+    "general.process.bind.addr": "127.0.0.1",
     "instance.secret": PASSWORD,
     "instance.zookeeper.timeout": "20s",
     "manager.recovery.delay": "1s",
@@ -44,7 +45,7 @@ class Accumulo(System):
     def launch(self, node: int) -> list[Process]:
         return [
             self.trial.start(f"{role}{node}", [
-                *self._accumulo, role, "-a", "127.0.0.1", "-o", f"{role}.port.client={port}"])
+                *self._accumulo, role, "-o", f"{role}.port.client={port}"])
             for role, port in self._ports[node].items()]
 
     def _addresses(self, role: str) -> set[str]:

@@ -16,13 +16,12 @@ NODE_CONFIG = """<solr>
     <int name="zkClientTimeout">15000</int>
     <str name="host">127.0.0.1</str>
     <int name="hostPort">{port}</int>
-    <str name="hostContext">solr</str>
   </solrcloud>
 </solr>
 """
 CONFIG_SET = {
     "solrconfig.xml": """<config>
-  <luceneMatchVersion>9.12</luceneMatchVersion>
+  <luceneMatchVersion>10.4</luceneMatchVersion>
   <updateHandler><updateLog/></updateHandler>
   <requestHandler name="/select" class="solr.SearchHandler"/>
 </config>
@@ -50,8 +49,9 @@ class Solr(System):
         config = NODE_CONFIG.format(servers=self._servers, port=port)
         home = self.trial.write(f"node{node}/solr.xml", config).parent
         return [self.trial.start(f"node{node}", [
-            *install.jvm("solr", 320), f"-DzkHost={self._servers}/solr", "-DcreateZkChroot=true",
-            f"-Dsolr.install.dir={home}", f"-Dsolr.log.dir={home}", "Node", home, str(port)])]
+            *install.jvm("solr", 320), f"-DzkHost={self._servers}/solr",
+            "-Dsolr.zookeeper.chroot.create=true", f"-Dsolr.install.dir={home}",
+            f"-Dsolr.logs.dir={home}", "Node", home, str(port)])]
 
     def call(self, path: str, body: bytes | None = None, kind: str = "application/json") -> Any:
         """Asks the node that has run longest."""
