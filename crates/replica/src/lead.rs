@@ -22,6 +22,7 @@ use crate::planning::Planning;
 use crate::renewal::Renewal;
 use crate::replica::Replica;
 use crate::revocation::Revoked;
+use crate::silence::Speaker;
 use crate::spread_pace::SpreadPace;
 
 /// Most sessions or tenures that one command of the leader ends.
@@ -145,11 +146,10 @@ impl Serving {
         self.spread.on_event(event);
         match event {
             Event::SessionOpened { session, ttl_ms } => {
-                let has_node = state
-                    .session(session.id)
-                    .is_some_and(|it| it.node.is_some());
+                let found = state.session(session.id);
+                let speaker = found.map_or(Speaker::Lease, |it| Speaker::of(it, state));
                 self.leases
-                    .opened(*session, Duration::from_millis(*ttl_ms), has_node, now);
+                    .opened(*session, Duration::from_millis(*ttl_ms), speaker, now);
             }
             Event::SessionRevoked { session } | Event::SessionEnded { session, .. } => {
                 self.leases.ended(*session);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_coord::{Session, State};
 use quorate_types::{DriftBound, LogIndex, SessionKey, Time};
 
-use crate::silence::{InOrder, Silence, grace, is_lately, silence_max};
+use crate::silence::{InOrder, Silence, Speaker, grace, is_lately};
 
 /// Most grace periods of one session between two keep-alives. Without a limit, a leader that stalls
 /// too often would never expire a session, and the groups of a dead node would never get a new
@@ -66,8 +66,8 @@ struct Lease {
 
 impl Lease {
     /// Of a session that was opened, or found at takeover, at `since`.
-    fn new(ttl: Duration, has_node: bool, since: Time) -> Self {
-        let silence_max = silence_max(ttl, has_node);
+    fn new(ttl: Duration, speaker: Speaker, since: Time) -> Self {
+        let silence_max = speaker.silence_max(ttl);
         Self {
             ttl,
             silence_max,
@@ -161,11 +161,11 @@ impl Leases {
         let mut spoken_here = silence.spoken();
         let taken_over = |session: &Session| {
             let ttl = Duration::from_millis(session.ttl_ms);
-            let mut lease = Lease::new(ttl, session.node.is_some(), elected_at);
+            let mut lease = Lease::new(ttl, Speaker::of(session, state), elected_at);
             // Servers may still report that it spoke.
             lease.mark_at = now + grace(ttl);
             let here = spoken_here.get(session.key);
-            let here = here.filter(|at| is_lately(*at, session, now));
+            let here = here.filter(|at| is_lately(*at, session, state, now));
             if let Some(at) = here.max(spoken.get(session.key)) {
                 lease.mark_at = lease.mark_at.max(at + lease.silence_max);
             }
@@ -221,10 +221,10 @@ impl Leases {
         &mut self,
         session: SessionKey,
         ttl: Duration,
-        has_node: bool,
+        speaker: Speaker,
         since: Time,
     ) {
-        let mut lease = Lease::new(ttl, has_node, since);
+        let mut lease = Lease::new(ttl, speaker, since);
         lease.stalls_seen = self.stalls.total;
         lease.filed = lease.due(self.drift);
         self.by_due.insert((lease.filed, session));
@@ -490,21 +490,29 @@ mod tests {
     #[test]
     fn a_stall_visits_no_session_and_still_postpones_those_that_it_found() {
         let (mut leases, ttl) = (none(), Duration::from_secs(10));
-        leases.opened(key(1), ttl, true, at(0));
+        leases.opened(key(1), ttl, Speaker::Node, at(0));
         let filed = leases.by_due.clone();
         leases.stalled(Duration::from_secs(2), at(3_000));
         assert_eq!(leases.by_due, filed);
         assert_eq!(leases.remaining_ms(key(1), at(3_000)), 9_100);
-        leases.opened(key(2), Duration::from_secs(5), true, at(3_000));
+        leases.opened(key(2), Duration::from_secs(5), Speaker::Node, at(3_000));
         assert_eq!(leases.due(at(12_099), 9).expired, [key(2)]);
         assert!(leases.due(at(12_100), 9).expired.contains(&key(1)));
         leases.check_invariants();
     }
 
     #[test]
+    fn a_zookeeper_client_is_not_marked_between_its_pings() {
+        let mut leases = none();
+        leases.opened(key(1), Duration::from_secs(30), Speaker::ZooKeeper, at(0));
+        assert_eq!(leases.due(at(14_999), 9).silent, []);
+        assert_eq!(leases.due(at(15_000), 9).silent, [(key(1), 15_000)]);
+    }
+
+    #[test]
     fn late_burst_of_keep_alives_does_not_show_that_a_process_lives() {
         let (mut leases, session) = (none(), key(1));
-        leases.opened(session, Duration::from_secs(9), true, at(0));
+        leases.opened(session, Duration::from_secs(9), Speaker::Node, at(0));
         for ms in [3_000, 8_000, 8_001, 8_500] {
             leases.heard(session, at(ms));
         }

@@ -10,14 +10,36 @@ use std::time::Duration;
 use quorate_coord::{Session, State};
 use quorate_types::{DriftBound, SessionKey, Term, Time};
 
-/// A session is marked after this much silence: `min(TTL/2, 5 s)`.
-///
-/// etcd's Go client rounds a third of the TTL up to the next 500 ms. Its short leases get 250 ms
-/// more, or each of their keep-alives would wait for a commit.
-pub(crate) fn silence_max(ttl: Duration, has_node: bool) -> Duration {
-    let is_short_lease = !has_node && (1..4).contains(&ttl.as_secs());
-    let slack = Duration::from_millis(if is_short_lease { 250 } else { 0 });
-    (ttl / 2).min(Duration::from_secs(5)) + slack
+/// Whose session it is, and so how often it speaks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Speaker {
+    Node,
+    Lease,
+    ZooKeeper,
+}
+
+impl Speaker {
+    pub(crate) fn of(session: &Session, state: &State) -> Self {
+        match session.node {
+            Some(_) => Self::Node,
+            None if state.tree().client(session.key.id).is_some() => Self::ZooKeeper,
+            None => Self::Lease,
+        }
+    }
+
+    /// Its session is marked after this much silence.
+    pub(crate) fn silence_max(self, ttl: Duration) -> Duration {
+        let half = ttl / 2;
+        match self {
+            // They ping after a third. A mark would run out while there is no quorum, and
+            // ZooKeeper's users count on their sessions to outlast that.
+            Self::ZooKeeper => half,
+            // etcd's Go client rounds a third of the TTL up to the next 500 ms. Without the slack,
+            // each of its keep-alives would wait for a commit.
+            Self::Lease if (1..4).contains(&ttl.as_secs()) => half + Duration::from_millis(250),
+            Self::Node | Self::Lease => half.min(Duration::from_secs(5)),
+        }
+    }
 }
 
 /// How long a session gets to speak after a stall or a change of leader: `min(TTL/4, 250 ms)`.
@@ -26,9 +48,9 @@ pub(crate) fn grace(ttl: Duration) -> Duration {
 }
 
 /// Whether a session that spoke then is not to be marked yet.
-pub(crate) fn is_lately(spoke_at: Time, session: &Session, now: Time) -> bool {
+pub(crate) fn is_lately(spoke_at: Time, session: &Session, state: &State, now: Time) -> bool {
     let ttl = Duration::from_millis(session.ttl_ms);
-    now.since(spoke_at) < silence_max(ttl, session.node.is_some())
+    now.since(spoke_at) < Speaker::of(session, state).silence_max(ttl)
 }
 
 /// Times of sessions, looked up in the order of the sessions. A new leader does that for 100,000 of
@@ -136,7 +158,7 @@ impl Silence {
         self.told = term;
         let spoken = self.spoken.iter().filter_map(|(session, at)| {
             let found = state.session(session.id);
-            found.filter(|found| found.key == *session && is_lately(*at, found, now))?;
+            found.filter(|found| found.key == *session && is_lately(*at, found, state, now))?;
             let age_ms = now.since(*at).as_millis();
             Some((*session, u64::try_from(age_ms).unwrap_or(u64::MAX)))
         });
