@@ -214,6 +214,8 @@ impl AuditArgs {
             Verb::RecordKeys { prefix, off } => {
                 if *off {
                     prefixes::check_uncovered(&client()?, prefix).await?;
+                } else {
+                    prefixes::check_can_match(prefix)?;
                 }
                 let change = AccessChange::RecordKeys {
                     prefix: prefix.clone(),
@@ -223,7 +225,7 @@ impl AuditArgs {
                 let said = match off {
                     true => format!("changes of keys below {prefix:?} are no longer recorded"),
                     false => format!(
-                        "changes of keys below {prefix:?} are recorded while the audit log is on"
+                        "changes of keys below {prefix:?} are recorded while the audit log is on (`quorate audit on`)"
                     ),
                 };
                 context.done(&done, &said)

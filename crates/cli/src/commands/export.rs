@@ -50,7 +50,7 @@ impl ExportArgs {
             return Err(Failure::new(Code::Conflict, message).with_hint(hint).into());
         }
         let tree = list_all(&context.client()?).await?;
-        if tree.ephemeral > 0 {
+        if !tree.clients.is_empty() {
             return Err(in_use(&tree).into());
         }
         if tree.is_incomplete {

@@ -340,7 +340,7 @@ fn how_to_start(context: &Context, members: &[ServerMember], added: &ServerMembe
         None => String::new(),
     };
     format!(
-        "now start server {} with the same settings as the others (TLS, --replace-silent-after-s ...):\n\
+        "now start server {} with the same settings as the others (TLS, --zookeeper-listen, --replace-silent-after-s ...):\n\
          quorate server --name {} --data-dir EMPTY-DIRECTORY \\\n    \
          --peer-listen {} --client-listen {}{insecure} \\\n    --join {}{user}",
         added.id,

@@ -44,6 +44,15 @@ impl SessionArgs {
                 .iter()
                 .find(|node| node.session.is_some_and(|key| key.id == id));
             let Some(node) = node else {
+                if client
+                    .tree_status()
+                    .await
+                    .is_ok_and(|tree| tree.sessions > 0)
+                {
+                    return context.say(&format!(
+                        "would revoke session {id} if it is a ZooKeeper client's; no node has it"
+                    ));
+                }
                 let message = format!("session {id} does not exist, or has no node");
                 return Err(Failure::new(Code::NotFound, message).into());
             };

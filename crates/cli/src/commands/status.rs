@@ -320,11 +320,17 @@ fn warning_lines(server: &Asked) -> impl Iterator<Item = String> {
 }
 
 fn zookeeper_line(servers: &[Asked]) -> Option<String> {
-    let ports = servers.iter();
-    let ports = ports.filter_map(|server| server.status.as_ref().zip(server.zookeeper.as_ref()));
-    let (_, tree) = ports.clone().max_by_key(|(status, _)| status.applied)?;
-    let connections =
-        ports.map(|(status, port)| format!("{} at {}", port.connections, status.name));
+    let answered = servers
+        .iter()
+        .filter_map(|it| Some((it.status.as_ref()?, it.zookeeper.as_ref())));
+    let ports = answered
+        .clone()
+        .filter_map(|(status, port)| Some((status, port?)));
+    let (_, tree) = ports.max_by_key(|(status, _)| status.applied)?;
+    let connections = answered.map(|(status, port)| match port {
+        Some(port) => format!("{} at {}", port.connections, status.name),
+        None => format!("NO PORT at {}", status.name),
+    });
     Some(format!(
         "ZooKeeper: {} znodes, {} bytes, {} sessions; connections: {}",
         tree.znodes,

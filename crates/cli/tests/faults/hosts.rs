@@ -17,7 +17,7 @@ fn log_of(cluster: &Cluster, at: usize) -> String {
     std::fs::read_to_string(cluster.log_path(at)).unwrap()
 }
 
-fn with_200_files(plain: &Command) -> Command {
+pub(crate) fn with_200_files(plain: &Command) -> Command {
     let mut limited = Command::new("sh");
     limited.args(["-c", "ulimit -n 200 && exec \"$@\"", "sh"]);
     limited.arg(plain.get_program()).args(plain.get_args());

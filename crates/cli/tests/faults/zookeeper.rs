@@ -3,6 +3,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,9 +15,10 @@ use rustix::process::Signal;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use crate::hosts::with_200_files;
 use crate::support::access::{commands_by_users, fed};
 use crate::support::certificates::Authority;
-use crate::support::{Cluster, eventually, get, quorate, run};
+use crate::support::{Cluster, Process, eventually, get, quorate, run};
 
 type Session = Client<TcpStream>;
 
@@ -195,7 +197,9 @@ fn a_session_is_revoked_by_the_id_that_its_client_logs() {
     let (mut holder, mut other) = (servers.connect(0, &Hello::new(10_000)), servers.open(0));
     ok(&mut holder, &create("/lock", b"", Create::EPHEMERAL));
     let id = format!("{:#x}", holder.welcome().session);
-    (servers.cluster.run(&["session", "revoke", &id, "--yes"])).ok();
+    for flag in ["--dry-run", "--yes"] {
+        servers.cluster.run(&["session", "revoke", &id, flag]).ok();
+    }
     eventually("the lock is free", || {
         (data_of(&mut other, "/lock") == Err(Code::NO_NODE)).then_some(())
     });
@@ -242,6 +246,54 @@ fn a_bad_frame_closes_only_its_connection_and_the_size_limit_is_a_setting() {
         session.call(&Request::Sasl).unwrap(),
         Err(Code::AUTH_FAILED)
     );
+}
+
+#[test]
+fn a_host_that_leaks_connections_leaves_the_port_open() {
+    let servers = Servers {
+        cluster: Cluster::of(1),
+        ports: free_ports(1).unwrap(),
+    };
+    let mut limited = with_200_files(&servers.cluster.server_command(0));
+    limited.arg(format!("--zookeeper-listen={}", servers.ports[0].address()));
+    let _server = Process::spawn(limited.stderr(Stdio::null()));
+    let mut first = servers.open(0);
+    // The port has 50 places.
+    let _leaked = Vec::from_iter((0..60).map(|_| servers.open(0)));
+    assert!(data_of(&mut first, "/").is_ok());
+    assert_eq!(servers.word(0, "ruok"), "imok");
+}
+
+#[test]
+fn an_import_is_refused_if_it_would_need_approvals() {
+    let (source, target) = (Servers::start(1, &[]), Servers::start(1, &[]));
+    let cluster = &target.cluster;
+    for user in ["ada", "bob"] {
+        fed(&mut cluster.quorate(&["access", "add-user", user]), "pw").ok();
+        cluster.run(&["access", "grant", user, "admin"]).ok();
+    }
+    cluster.run(&["access", "enable"]).ok();
+    let as_user = commands_by_users(cluster);
+    as_user(
+        "ada",
+        &["access", "require", "change-access", "--approvals", "1"],
+    )
+    .ok();
+    let from = source.ports[0].address();
+    as_user("ada", &["import", "zookeeper", "--from", &from]).fails(2, "cannot wait for approvals");
+}
+
+#[test]
+fn a_server_without_the_port_and_a_path_without_a_slash_are_pointed_out() {
+    let mut servers = Servers::start(3, &[]);
+    servers.cluster.kill_server(2);
+    servers.cluster.flags.clear();
+    servers.cluster.start_server(2);
+    servers.shows("NO PORT at ");
+    let record = servers
+        .cluster
+        .run(&["audit", "record-keys", "zookeeper:solr"]);
+    record.fails(2, "no znode's path begins with");
 }
 
 #[test]
@@ -424,6 +476,8 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     ok(&mut app, &delete("/live"));
     assert!(import(&[]).ok().contains("verified 301 znodes"));
     import(&[]).fails(4, "already has znodes");
+    import(&["--replace"]).fails(4, "already has this very tree");
+    ok(&mut app, &create("/later", b"", Create::PERSISTENT));
     import(&["--replace"]).ok();
 
     let hello = Hello {
@@ -436,6 +490,31 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     assert_eq!(data_of(&mut moved, "/queue"), data_of(&mut app, "/queue"));
     assert_eq!(ok(&mut moved, &item), ok(&mut app, &item));
     import(&["--replace"]).fails(4, "clients use Quorate: session");
+    let out = target.cluster.directory().join("out").display().to_string();
+    let export = target.cluster.run(&["export", "zookeeper", "--out", &out]);
+    export.fails(4, "clients use Quorate: session");
+}
+
+#[tokio::test]
+async fn a_failed_import_can_be_abandoned() {
+    let servers = Servers::start(1, &[]);
+    let abandon = || servers.cluster.run(&["import", "zookeeper", "--abandon"]);
+    abandon().fails(4, "no import is under way");
+    let client = servers.cluster.client();
+    client.import_znodes(true, 0, &[]).await.unwrap();
+    assert!(Client::connect(servers.socket(0), &Hello::new(40_000)).is_err());
+    abandon().ok();
+    ok(&mut servers.open(0), &create("/a", b"", Create::PERSISTENT));
+}
+
+#[test]
+fn a_recovery_counts_the_timeouts_of_the_sessions_that_it_drops() {
+    let mut servers = Servers::start(1, &["--zookeeper-session-timeout-ms-max=300000"]);
+    servers.connect(0, &Hello::new(300_000));
+    servers.cluster.kill_server(0);
+    let recover = ["recover", "--stop-before", "2", "--data-dir"];
+    let preview = run(quorate().args(recover).arg(servers.cluster.data_dir(0))).ok();
+    assert!(preview.contains("at least 300000 ms"), "{preview}");
 }
 
 #[test]

@@ -229,6 +229,10 @@ async fn resume(
         };
         version = api.reach(index, Revision::ZERO).await.map_err(late)?;
     }
+    // A ZooKeeper client's session is resumed only with its password, at its port.
+    if version.state.tree().client(session.id).is_some() {
+        return Ok(None);
+    }
     if version.state.nodes().is_ownerless(session) {
         let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
         api.propose_unkeyed(caller, adopt).await?;

@@ -132,6 +132,12 @@ impl ApiState {
     ) -> Result<Done, ApiError> {
         let bytes: usize = request.znodes.iter().map(Znode::size_bytes).sum();
         let state = &self.publisher.version().state;
+        // An approval of its first part would empty the tree, and each part would need another.
+        if state.access().approval_rule(Action::ChangeAccess).is_some() {
+            return Err(ApiError::invalid(
+                "an import cannot wait for approvals: lift the rule until it is done, by `quorate access require change-access --approvals 0`",
+            ));
+        }
         let kept = match request.clears {
             true => state.kv().size_bytes(),
             false => state.data_bytes(),

@@ -316,7 +316,7 @@ pub(super) fn resolve_address(
         ConfigError::invalid(
             field,
             text,
-            "write an address and port of this machine, such as 0.0.0.0:2379",
+            "write an address of this machine and a port, as in 0.0.0.0:PORT",
         )
     })
 }

@@ -10,6 +10,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use quorate_consensus::{Body, Configuration, Entry, SnapshotMeta};
+use quorate_coord::tree::TreeCommand;
 use quorate_coord::{Command, Envelope, Event, State, TTL_MS_MAX};
 use quorate_replica::apply_configuration;
 use quorate_storage::{DataDir, LogOptions, RecordFolder, RecordReader, StorageError};
@@ -61,6 +62,9 @@ fn holder_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
             ttl_ms,
             node: Some(_),
         } if ttl_ms <= TTL_MS_MAX => Some(ttl_ms),
+        Command::Tree(TreeCommand::Open { timeout_ms, .. }) if timeout_ms <= TTL_MS_MAX => {
+            Some(timeout_ms)
+        }
         Command::OpenSession { ttl_ms, .. } | Command::GrantLease { ttl_ms, .. } => {
             (u128::from(ttl_ms) <= LOCK_TTL_MAX.as_millis()).then_some(ttl_ms)
         }

@@ -21,6 +21,7 @@ const GRACE: Duration = Duration::from_millis(150);
 const HANDSHAKE_GRACE: Duration = Duration::from_millis(500);
 
 pub(crate) struct Slots {
+    count: usize,
     free: Arc<Semaphore>,
     open: Gauge,
     /// Connections without a vital call, by serial number: when the grace of each ends, and the
@@ -31,6 +32,7 @@ pub(crate) struct Slots {
 impl Slots {
     pub(crate) fn new(count: usize, open: Gauge) -> Arc<Self> {
         Arc::new(Self {
+            count,
             free: Arc::new(Semaphore::new(count)),
             open,
             evictable: Mutex::default(),
@@ -102,6 +104,11 @@ impl Slot {
         if let Some((grace_end, _)) = self.slots.lock().get_mut(&self.serial) {
             *grace_end = Instant::now() + time;
         }
+    }
+
+    /// How many slots its port has.
+    pub(crate) fn total(&self) -> usize {
+        self.slots.count
     }
 
     /// Exempts the connection from eviction.

@@ -1,6 +1,7 @@
 //! Keeps the watches of all connections in step with the published version.
 
-use std::net::SocketAddr;
+use std::collections::hash_map::Entry;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_coord::State;
@@ -13,6 +14,8 @@ use crate::publish::Publisher;
 struct Shared {
     watches: Watches,
     wakers: foldhash::HashMap<ConnectionId, (Arc<Notify>, SocketAddr)>,
+    /// How many connections each host has.
+    hosts: foldhash::HashMap<IpAddr, usize>,
 }
 
 #[derive(Default)]
@@ -31,7 +34,9 @@ impl Hub {
         work: impl FnOnce(&State, &mut Watches) -> T,
     ) -> T {
         let mut shared = self.lock();
-        let Shared { watches, wakers } = &mut *shared;
+        let Shared {
+            watches, wakers, ..
+        } = &mut *shared;
         let (version, news) = publisher.take_tree_news();
         if news.has_gap {
             watches.note_gap();
@@ -56,8 +61,14 @@ impl Hub {
     /// The result is notified when the connection has something to do.
     pub(super) fn join(&self, id: ConnectionId, address: SocketAddr) -> Arc<Notify> {
         let waker = Arc::<Notify>::default();
-        self.lock().wakers.insert(id, (Arc::clone(&waker), address));
+        let mut shared = self.lock();
+        shared.wakers.insert(id, (Arc::clone(&waker), address));
+        *shared.hosts.entry(address.ip()).or_default() += 1;
         waker
+    }
+
+    pub(super) fn connections_of(&self, host: IpAddr) -> usize {
+        self.lock().hosts.get(&host).copied().unwrap_or(0)
     }
 
     /// The clients' addresses, sorted.
@@ -69,7 +80,14 @@ impl Hub {
 
     pub(super) fn leave(&self, id: ConnectionId, release: impl FnOnce(&mut Watches)) {
         let mut shared = self.lock();
-        shared.wakers.remove(&id);
+        if let Some((_, address)) = shared.wakers.remove(&id)
+            && let Entry::Occupied(mut count) = shared.hosts.entry(address.ip())
+        {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
         release(&mut shared.watches);
     }
 

@@ -330,6 +330,8 @@ impl Driver<'_> {
         if !had_session
             && self.connection.session().is_some()
             && admission.memory.allows(Use::VitalConnection)
+            // An application that leaks connections must leave room for the others.
+            && port.hub.connections_of(peer.address.ip()) <= self.accepted.slot.total() / 2
         {
             self.accepted.slot.protect();
         }

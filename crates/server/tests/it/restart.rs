@@ -3,7 +3,10 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_server::config::ZooKeeperConfig;
+use quorate_types::SessionId;
 use quorate_wire::api::{Freshness, GetGroup, GroupSpec};
+use quorate_zookeeper::wire::Hello;
 
 use crate::support::*;
 
@@ -128,6 +131,35 @@ async fn a_silent_session_expires_and_its_groups_go_to_another_node() {
         .await
         .unwrap();
     late.until("the end of the session", |told| told.gone).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_cannot_resume_the_session_of_a_zookeeper_client() {
+    let cluster = Cluster::start_with(1, |config| {
+        config.zookeeper = Some(ZooKeeperConfig {
+            listen: "127.0.0.1:0".parse().unwrap(),
+            tls: false,
+            user: None,
+            super_digest: None,
+            request_bytes_max: 1 << 10,
+            session_timeout_ms_max: 40_000,
+        });
+    })
+    .await;
+    let port = cluster.server(0).zookeeper_address().unwrap();
+    let holder = eventually("a session is opened", || {
+        let socket = std::net::TcpStream::connect(port).unwrap();
+        quorate_zookeeper::Client::connect(socket, &Hello::new(40_000)).ok()
+    })
+    .await;
+    let id = SessionId(holder.welcome().session.cast_unsigned());
+    let told = Told {
+        session: cluster.server(0).state().session(id).map(|it| it.key),
+        ..Told::default()
+    };
+    let client = cluster.client(0).await;
+    let node = Node::stream(&client, resume(&told), Duration::from_secs(1)).await;
+    node.unwrap().until("it is turned away", |it| it.gone).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

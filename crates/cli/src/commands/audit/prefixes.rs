@@ -6,6 +6,7 @@ use std::ops::{Range, RangeInclusive};
 use quorate_client::Client;
 use quorate_text::Message;
 use quorate_types::NAME_BYTES_MAX;
+use quorate_zookeeper::tree::AUDIT_PREFIX;
 
 use super::Line;
 use super::query::{read_lines, turns_log};
@@ -17,6 +18,17 @@ struct Switch<'a> {
     line: Line,
     /// The prefix, and whether it is recorded afterwards. `None` if the whole log is turned off.
     setting: Option<(&'a str, bool)>,
+}
+
+/// Refuses a prefix of znodes that no path has.
+pub(super) fn check_can_match(prefix: &str) -> Result<(), Failure> {
+    match prefix.strip_prefix(AUDIT_PREFIX) {
+        Some(path) if !path.is_empty() && !path.starts_with('/') => {
+            let failure = Failure::usage(format!("no znode's path begins with {path:?}"));
+            Err(failure.with_hint(format!("write `{AUDIT_PREFIX}/{path}`")))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The prefix of `key` that a line is about, and whether it is recorded afterwards.

@@ -7,7 +7,6 @@ mod source;
 
 use std::path::PathBuf;
 
-use anyhow::Context as _;
 use quorate_client::Client;
 use quorate_client::api::{MESSAGE_BYTES_MAX, Znode, ZnodePage};
 use serde::Serialize;
@@ -38,7 +37,7 @@ To go back, see `quorate export zookeeper --help`.";
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ZooKeeperArgs {
     /// Servers of the ensemble, as in a connection string without a chroot.
-    #[arg(long, value_name = "HOST:PORT,...", value_parser = words, required = true)]
+    #[arg(long, value_name = "HOST:PORT,...", value_parser = words, required_unless_present = "abandon")]
     from: Vec<List<String>>,
     /// File with one digest login, `user:password`, on each line. Together they must be allowed to
     /// read and administer every znode, as ZooKeeper's super user is.
@@ -59,6 +58,9 @@ pub(super) struct ZooKeeperArgs {
     /// Only check that every znode can be read and copied.
     #[arg(long)]
     dry_run: bool,
+    /// Delete what a failed import has left, so that clients can use the empty tree.
+    #[arg(long, conflicts_with_all = ["from", "replace", "dry_run"])]
+    abandon: bool,
 }
 
 #[derive(Serialize)]
@@ -106,20 +108,31 @@ pub(crate) fn in_use(tree: &ZnodePage) -> Failure {
 
 impl ZooKeeperArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        if self.abandon {
+            return abandon(context).await;
+        }
         let (client, source) = (context.client()?, Source::new(self)?);
         let present = list_all(&client).await?;
         let replaced = self.check_destination(&present)?;
         let tree = source.read().await?;
         let bytes = check_sizes(&tree.znodes, present.room_bytes)?;
-        if replaced > 0 && tree.znodes.len() == 1 && !present.is_incomplete {
-            let message = format!("the ensemble is empty, and would replace {replaced} znodes");
-            return Err(Failure::usage(message).with_hint("check --from").into());
+        if replaced > 0 && !present.is_incomplete {
+            check_replacement(&present, &tree, replaced)?;
         }
         if !self.dry_run {
             refuse_sessions(&tree)?;
-            write(&client, &tree).await?;
-            verify(&client, &source, &tree).await?;
-            client.complete_import().await?;
+            if let Err(error) = copy(&client, &source, &tree).await {
+                return Err(with_state(&client, error).await);
+            }
+            if client
+                .tree_status()
+                .await
+                .is_ok_and(|it| it.listen.is_none())
+            {
+                output::note(
+                    "note: the server that answered has no ZooKeeper port: set `zookeeper.listen`",
+                );
+            }
         }
         let (znodes, ephemeral) = (tree.znodes.len(), tree.ephemeral.len());
         let replacing = match replaced {
@@ -162,6 +175,31 @@ impl ZooKeeperArgs {
     }
 }
 
+/// Catches a `--from` that names the wrong servers.
+fn check_replacement(present: &ZnodePage, tree: &Tree, replaced: usize) -> Result<(), Failure> {
+    if tree.znodes.len() == 1 {
+        let message = format!("the ensemble is empty, and would replace {replaced} znodes");
+        return Err(Failure::usage(message).with_hint("check --from"));
+    }
+    match first_difference(&present.znodes, &tree.znodes) {
+        Some(_) => Ok(()),
+        None => Err(
+            Failure::new(Code::Conflict, "Quorate already has this very tree")
+                .with_hint("it was imported before, or --from names Quorate's own port"),
+        ),
+    }
+}
+
+async fn abandon(context: &Context) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    if !client.list_znodes(None).await?.is_incomplete {
+        return Err(Failure::new(Code::Conflict, "no import is under way, or has failed").into());
+    }
+    client.import_znodes(true, 0, &[]).await?;
+    let done = client.complete_import().await?;
+    context.done(&done, "the import is abandoned, and the tree is empty")
+}
+
 /// Returns the size of all.
 fn check_sizes(znodes: &[Znode], room_bytes: u64) -> Result<usize, Failure> {
     let largest = znodes
@@ -200,6 +238,28 @@ fn refuse_sessions(tree: &Tree) -> Result<(), Failure> {
     Err(Failure::new(Code::Conflict, message).with_hint(hint))
 }
 
+async fn copy(client: &Client, source: &Source, tree: &Tree) -> anyhow::Result<()> {
+    write(client, tree).await?;
+    verify(client, source, tree).await?;
+    client.complete_import().await?;
+    Ok(())
+}
+
+/// Adds what a failed copy has left behind. Most exit codes would say that nothing was done.
+async fn with_state(client: &Client, error: anyhow::Error) -> anyhow::Error {
+    let (code, state) = match client.list_znodes(None).await {
+        Ok(page) if !page.is_incomplete => return error,
+        Ok(_) => (
+            Code::Failed,
+            "Quorate's former znodes are deleted, and it opens no session",
+        ),
+        Err(_) => (Code::Unknown, "the copy may be incomplete"),
+    };
+    Failure::new(code, format!("{error:#}; {state}"))
+        .with_hint("remove the cause and run the import again, or give up by `quorate import zookeeper --abandon`")
+        .into()
+}
+
 async fn write(client: &Client, tree: &Tree) -> anyhow::Result<()> {
     let mut bytes = 0;
     let chunks = tree.znodes.chunk_by(|znode, _| {
@@ -209,39 +269,32 @@ async fn write(client: &Client, tree: &Tree) -> anyhow::Result<()> {
         has_room
     });
     for (at, chunk) in chunks.enumerate() {
-        let written = client.import_znodes(at == 0, tree.zxid, chunk).await;
-        let progress = match at {
-            0 => "begin the copy",
-            _ => "the copy is incomplete, and is not served until an import has succeeded",
-        };
-        written.context(progress)?;
+        client.import_znodes(at == 0, tree.zxid, chunk).await?;
     }
     Ok(())
 }
 
+/// The first path at which two trees differ.
+fn first_difference<'a>(one: &'a [Znode], other: &'a [Znode]) -> Option<&'a String> {
+    let [one, other] = [one, other].map(|znodes| {
+        let mut sorted = Vec::from_iter(znodes.iter().filter(|znode| !is_own_path(&znode.path)));
+        sorted.sort_by(|a, b| a.path.cmp(&b.path));
+        sorted
+    });
+    let at = (0..one.len().max(other.len())).find(|at| one.get(*at) != other.get(*at))?;
+    let both = one.get(at).into_iter().chain(other.get(at));
+    both.map(|znode| &znode.path).min()
+}
+
 /// Reads both sides again. The source must not have changed since it was copied.
 async fn verify(client: &Client, source: &Source, copied: &Tree) -> anyhow::Result<()> {
-    let mut copy = list_all(client).await?.znodes;
-    copy.retain(|znode| !is_own_path(&znode.path));
-    let Tree {
-        znodes: mut original,
-        ephemeral,
-        ..
-    } = source.read().await?;
-    for znodes in [&mut copy, &mut original] {
-        znodes.sort_by(|a, b| a.path.cmp(&b.path));
-    }
-    let positions = 0..copy.len().max(original.len());
-    let mut differing = positions.filter(|at| copy.get(*at) != original.get(*at));
-    let differing = differing.next().and_then(|at| {
-        let both = copy.get(at).into_iter().chain(original.get(at));
-        both.map(|znode| &znode.path).min()
-    });
-    let Some(path) = differing.or(ephemeral.first()) else {
+    let (copy, original) = (list_all(client).await?, source.read().await?);
+    let differing = first_difference(&copy.znodes, &original.znodes);
+    let Some(path) = differing.or(original.ephemeral.first()) else {
         return Ok(());
     };
     let count = copied.znodes.len();
-    let message = format!("copied {count} znodes, but {path:?} differs in the ensemble");
-    let hint = "something still writes to it: stop that, and run the import again";
-    Err(Failure::new(Code::Conflict, message).with_hint(hint).into())
+    let message =
+        format!("copied {count} znodes, but something has changed {path:?} in the ensemble since");
+    Err(Failure::new(Code::Conflict, message).into())
 }
