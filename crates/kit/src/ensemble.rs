@@ -9,9 +9,9 @@ use crate::{Layout, Port, Servers, free_ports};
 /// ZooKeeper, and the libraries that its server needs but does not declare.
 const ARTIFACTS: [(&str, &str, &str); 4] = [
     ("org.apache.zookeeper", "zookeeper", "3.9.7"),
-    ("io.dropwizard.metrics", "metrics-core", "4.1.12.1"),
-    ("org.xerial.snappy", "snappy-java", "1.1.10.5"),
-    ("commons-cli", "commons-cli", "1.5.0"),
+    ("io.dropwizard.metrics", "metrics-core", "4.2.40"),
+    ("org.xerial.snappy", "snappy-java", "1.1.10.13"),
+    ("commons-cli", "commons-cli", "1.11.0"),
 ];
 
 /// The timing of ZooKeeper's sample configuration, without the port of its web server.
