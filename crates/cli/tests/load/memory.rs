@@ -160,7 +160,7 @@ impl Limited {
     async fn connect_slow_reader(&self) -> h2::client::SendRequest<Bytes> {
         let socket = tokio::net::TcpStream::connect(&self.address).await.unwrap();
         let (mut from_server, to_server) = socket.into_split();
-        let (throttled, mut relay) = tokio::io::simplex(1 << 20);
+        let (throttled, mut relay) = tokio::io::duplex(1 << 20);
         let (sender, connection) = h2::client::Builder::new()
             .initial_window_size(64 << 20)
             .initial_connection_window_size(64 << 20)
