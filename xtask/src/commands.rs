@@ -68,7 +68,7 @@ fn parse(page: &str, rest: &str) -> Shown {
 /// The `quorate` binary from the same build, if there is one.
 fn binary() -> Option<PathBuf> {
     let test = std::env::current_exe().expect("a test has a path");
-    // How deep the test lies in the profile's directory is up to cargo.
+    // Cargo puts tests somewhere below the program's directory, at no fixed depth.
     let mut candidates = test.ancestors().map(|folder| folder.join("quorate"));
     candidates.find(|path| path.is_file())
 }

@@ -132,7 +132,7 @@ impl ApiState {
     ) -> Result<Done, ApiError> {
         let bytes: usize = request.znodes.iter().map(Znode::size_bytes).sum();
         let state = &self.publisher.version().state;
-        // An approval of its first part would empty the tree, and each part would need another.
+        // An import is many commands. Approving only the first would leave the tree empty and closed.
         if state.access().approval_rule(Action::ChangeAccess).is_some() {
             return Err(ApiError::invalid(
                 "an import cannot wait for approvals: lift the rule until it is done, by `quorate access require change-access --approvals 0`",

@@ -61,10 +61,10 @@ fn holder_ttl_ms(entry: &Entry<Envelope>) -> Option<u64> {
         Command::OpenSession {
             ttl_ms,
             node: Some(_),
-        } if ttl_ms <= TTL_MS_MAX => Some(ttl_ms),
-        Command::Tree(TreeCommand::Open { timeout_ms, .. }) if timeout_ms <= TTL_MS_MAX => {
-            Some(timeout_ms)
         }
+        | Command::Tree(TreeCommand::Open {
+            timeout_ms: ttl_ms, ..
+        }) if ttl_ms <= TTL_MS_MAX => Some(ttl_ms),
         Command::OpenSession { ttl_ms, .. } | Command::GrantLease { ttl_ms, .. } => {
             (u128::from(ttl_ms) <= LOCK_TTL_MAX.as_millis()).then_some(ttl_ms)
         }

@@ -1,6 +1,5 @@
 //! Keeps the watches of all connections in step with the published version.
 
-use std::collections::hash_map::Entry;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -14,8 +13,6 @@ use crate::publish::Publisher;
 struct Shared {
     watches: Watches,
     wakers: foldhash::HashMap<ConnectionId, (Arc<Notify>, SocketAddr)>,
-    /// How many connections each host has.
-    hosts: foldhash::HashMap<IpAddr, usize>,
 }
 
 #[derive(Default)]
@@ -34,9 +31,7 @@ impl Hub {
         work: impl FnOnce(&State, &mut Watches) -> T,
     ) -> T {
         let mut shared = self.lock();
-        let Shared {
-            watches, wakers, ..
-        } = &mut *shared;
+        let Shared { watches, wakers } = &mut *shared;
         let (version, news) = publisher.take_tree_news();
         if news.has_gap {
             watches.note_gap();
@@ -61,14 +56,14 @@ impl Hub {
     /// The result is notified when the connection has something to do.
     pub(super) fn join(&self, id: ConnectionId, address: SocketAddr) -> Arc<Notify> {
         let waker = Arc::<Notify>::default();
-        let mut shared = self.lock();
-        shared.wakers.insert(id, (Arc::clone(&waker), address));
-        *shared.hosts.entry(address.ip()).or_default() += 1;
+        self.lock().wakers.insert(id, (Arc::clone(&waker), address));
         waker
     }
 
     pub(super) fn connections_of(&self, host: IpAddr) -> usize {
-        self.lock().hosts.get(&host).copied().unwrap_or(0)
+        let shared = self.lock();
+        let addresses = shared.wakers.values().map(|(_, at)| at.ip());
+        addresses.filter(|address| *address == host).count()
     }
 
     /// The clients' addresses, sorted.
@@ -80,14 +75,7 @@ impl Hub {
 
     pub(super) fn leave(&self, id: ConnectionId, release: impl FnOnce(&mut Watches)) {
         let mut shared = self.lock();
-        if let Some((_, address)) = shared.wakers.remove(&id)
-            && let Entry::Occupied(mut count) = shared.hosts.entry(address.ip())
-        {
-            *count.get_mut() -= 1;
-            if *count.get() == 0 {
-                count.remove();
-            }
-        }
+        shared.wakers.remove(&id);
         release(&mut shared.watches);
     }
 

@@ -330,7 +330,7 @@ impl Driver<'_> {
         if !had_session
             && self.connection.session().is_some()
             && admission.memory.allows(Use::VitalConnection)
-            // An application that leaks connections must leave room for the others.
+            // Beyond half of the port, a host's connections can be evicted: it may be leaking them.
             && port.hub.connections_of(peer.address.ip()) <= self.accepted.slot.total() / 2
         {
             self.accepted.slot.protect();

@@ -175,7 +175,7 @@ impl ZooKeeperArgs {
     }
 }
 
-/// Catches a `--from` that names the wrong servers.
+/// Refuses to replace the tree by an empty or an identical one: `--from` is probably wrong.
 fn check_replacement(present: &ZnodePage, tree: &Tree, replaced: usize) -> Result<(), Failure> {
     if tree.znodes.len() == 1 {
         let message = format!("the ensemble is empty, and would replace {replaced} znodes");
@@ -245,7 +245,8 @@ async fn copy(client: &Client, source: &Source, tree: &Tree) -> anyhow::Result<(
     Ok(())
 }
 
-/// Adds what a failed copy has left behind. Most exit codes would say that nothing was done.
+/// Adds the state of the tree to the error of a failed copy. It also replaces the exit code, since
+/// codes 2 to 5 promise that nothing has changed.
 async fn with_state(client: &Client, error: anyhow::Error) -> anyhow::Error {
     let (code, state) = match client.list_znodes(None).await {
         Ok(page) if !page.is_incomplete => return error,
