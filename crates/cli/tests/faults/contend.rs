@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::support::{Cluster, Process, children, eventually, is_alive, run, signal};
+use crate::support::{
+    Cluster, Process, children, eventually, install_program, is_alive, run, signal,
+};
 
 /// A COMMAND that notes its start, with its environment, and each request to stop.
 const NOTING: &str = r#"
@@ -376,7 +378,7 @@ fn command_starts_after_an_upgrade_has_replaced_the_program() {
     let first = Contender::start(&cluster, "n1", &[], "g", NOTING);
     first.wait_leads();
     let program = cluster.directory().join("quorate");
-    std::fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+    install_program(env!("CARGO_BIN_EXE_quorate"), &program);
     let second = Contender::start_as(&program, &cluster, "n2", &[], "g", NOTING);
     eventually("both stand", || {
         let why = cluster.run(&["why", "g"]);

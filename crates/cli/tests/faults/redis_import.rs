@@ -1,7 +1,6 @@
 //! Moves real Sentinels' sets to agents, by `redis import` and the commands that it prints.
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,7 +9,7 @@ use serde_json::Value;
 
 use crate::support::certificates::Authority;
 use crate::support::redis_set::{Set, has_redis};
-use crate::support::{Process, Said, eventually, free_ports, quorate, run};
+use crate::support::{Process, Said, eventually, free_ports, install_script, quorate, run};
 
 const PASSWORD: &str = "it's 0";
 
@@ -49,8 +48,7 @@ impl Site {
         });
         for node in &mut site.set.nodes {
             let script = node.home.join("switched");
-            std::fs::write(&script, "#!/bin/sh\necho \"$@\" >>\"$0.log\"\n").unwrap();
-            std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
+            install_script("#!/bin/sh\necho \"$@\" >>\"$0.log\"\n", &script);
             let text = format!(
                 "{}\nlogfile sentinel.log\nrequirepass \"{PASSWORD}\"\n\
                  sentinel monitor db {host} {primary} 2\n\

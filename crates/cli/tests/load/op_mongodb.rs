@@ -3,14 +3,13 @@
 //! `mongod` and a `python3` with pymongo come from the directory `MONGODB_BIN`, or from the path.
 
 use std::ffi::OsString;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::support::{Cluster, Process, free_ports, run};
+use crate::support::{Cluster, Process, free_ports, install_script, run};
 
 const PACKAGING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/mongodb");
 
@@ -140,8 +139,7 @@ fn has_mongodb() -> bool {
 
 fn prepare_members(cluster: &Cluster) -> Vec<Member> {
     let systemctl = cluster.directory().join("systemctl");
-    std::fs::write(&systemctl, SYSTEMCTL).unwrap();
-    std::fs::set_permissions(&systemctl, std::fs::Permissions::from_mode(0o755)).unwrap();
+    install_script(SYSTEMCTL, &systemctl);
     let member = |port: u16| {
         let home = cluster.directory().join(port.to_string());
         std::fs::create_dir(&home).unwrap();

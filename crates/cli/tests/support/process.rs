@@ -1,5 +1,6 @@
 //! Runs the program under test, and waits for what it does.
 
+use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
@@ -29,6 +30,19 @@ pub(crate) fn said(output: &Output) -> Said {
 
 pub(crate) fn run(command: &mut Command) -> Said {
     said(&command.output().expect("the binary runs"))
+}
+
+/// Writes an executable file, through another process. A child that some other test forks would
+/// inherit this one's descriptor, and running the file would fail with "text file busy".
+pub(crate) fn install_program(from: impl AsRef<Path>, to: &Path) {
+    run(Command::new("install").arg(from.as_ref()).arg(to)).ok();
+}
+
+/// Like [`install_program`], from a text.
+pub(crate) fn install_script(text: &str, to: &Path) {
+    let source = to.with_extension("source");
+    std::fs::write(&source, text).unwrap();
+    install_program(source, to);
 }
 
 impl Said {
