@@ -4,7 +4,9 @@
 //! it makes room by closing a recent connection that has made no vital call. Older ones stay.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::collections::btree_map::Entry;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use metrics::Gauge;
@@ -27,6 +29,8 @@ pub(crate) struct Slots {
     /// Connections without a vital call, by serial number: when the grace of each ends, and the
     /// token that closes it.
     evictable: Mutex<BTreeMap<u64, (Instant, CancellationToken)>>,
+    /// How many connections of each host are protected within its share.
+    shares: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
 impl Slots {
@@ -36,11 +40,16 @@ impl Slots {
             free: Arc::new(Semaphore::new(count)),
             open,
             evictable: Mutex::default(),
+            shares: Mutex::default(),
         })
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, CancellationToken)>> {
         (self.evictable.lock()).expect("no holder of this lock panics")
+    }
+
+    fn shares(&self) -> MutexGuard<'_, BTreeMap<IpAddr, usize>> {
+        self.shares.lock().expect("no holder of this lock panics")
     }
 
     /// Without memory, no more than a few hundred connections without vital calls get in.
@@ -80,6 +89,7 @@ impl Slots {
         Arc::new(Slot {
             slots: Arc::clone(self),
             serial,
+            counted_for: OnceLock::new(),
             _permit: permit.expect("it is never closed"),
         })
     }
@@ -88,6 +98,8 @@ impl Slots {
 pub(crate) struct Slot {
     slots: Arc<Slots>,
     serial: u64,
+    /// The host whose share it counts in.
+    counted_for: OnceLock<IpAddr>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -106,20 +118,34 @@ impl Slot {
         }
     }
 
-    /// How many slots its port has.
-    pub(crate) fn total(&self) -> usize {
-        self.slots.count
-    }
-
     /// Exempts the connection from eviction.
     pub(crate) fn protect(&self) {
         self.slots.lock().remove(&self.serial);
+    }
+
+    /// Like [`protect`](Self::protect), unless the host has half of the port already: it may be
+    /// leaking connections that keep their sessions alive.
+    pub(crate) fn protect_within_share(&self, host: IpAddr) {
+        let mut shares = self.slots.shares();
+        let share = shares.get(&host).copied().unwrap_or_default();
+        if share < self.slots.count / 2 && self.counted_for.set(host).is_ok() {
+            shares.insert(host, share + 1);
+            self.protect();
+        }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
         self.protect();
+        if let Some(host) = self.counted_for.get()
+            && let Entry::Occupied(mut share) = self.slots.shares().entry(*host)
+        {
+            *share.get_mut() -= 1;
+            if *share.get() == 0 {
+                share.remove();
+            }
+        }
         self.slots.open.decrement(1.0);
     }
 }
@@ -145,6 +171,29 @@ mod tests {
         assert_eq!(Vec::from_iter(evicted.map(|it| it.1.serial)), [9]);
         open.iter().for_each(|it| it.1.protect());
         assert!(!slots.evict().await);
+    }
+
+    #[tokio::test]
+    async fn a_host_is_protected_in_half_of_the_slots_that_it_has_at_a_time() {
+        let slots = Slots::new(4, Gauge::noop());
+        let protected = async |serial, host: u8| {
+            let slot = slots.take(serial, CancellationToken::new()).await;
+            slot.protect_within_share([127, 0, 0, host].into());
+            slot
+        };
+        let evictable = || Vec::from_iter(slots.lock().keys().copied());
+        let first = protected(0, 1).await;
+        let others = [
+            protected(1, 1).await,
+            protected(2, 1).await,
+            protected(3, 2).await,
+        ];
+        assert_eq!(evictable(), [2]);
+        drop(first);
+        let last = protected(4, 1).await;
+        assert_eq!(evictable(), [2]);
+        drop((others, last));
+        assert!(slots.shares().is_empty());
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! Keeps the watches of all connections in step with the published version.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use quorate_coord::State;
@@ -58,12 +58,6 @@ impl Hub {
         let waker = Arc::<Notify>::default();
         self.lock().wakers.insert(id, (Arc::clone(&waker), address));
         waker
-    }
-
-    pub(super) fn connections_of(&self, host: IpAddr) -> usize {
-        let shared = self.lock();
-        let addresses = shared.wakers.values().map(|(_, at)| at.ip());
-        addresses.filter(|address| *address == host).count()
     }
 
     /// The clients' addresses, sorted.

@@ -330,10 +330,8 @@ impl Driver<'_> {
         if !had_session
             && self.connection.session().is_some()
             && admission.memory.allows(Use::VitalConnection)
-            // Beyond half of the port, a host's connections can be evicted: it may be leaking them.
-            && port.hub.connections_of(peer.address.ip()) <= self.accepted.slot.total() / 2
         {
-            self.accepted.slot.protect();
+            self.accepted.slot.protect_within_share(peer.address.ip());
         }
         let siblings = std::mem::replace(&mut self.watches, watches);
         let has_memory = (watches <= siblings || admission.check(Use::Watch { siblings }).is_ok())
