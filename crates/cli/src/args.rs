@@ -81,7 +81,7 @@ pub(crate) enum Command {
     Group(group::GroupArgs),
     /// List or drain nodes, the processes of your service.
     Node(node::NodeArgs),
-    /// End the session of a node.
+    /// List and end the sessions of nodes and of ZooKeeper's clients.
     Session(session::SessionArgs),
     /// Say who may do what, and turn access control on.
     #[command(after_help = access::ROLES)]

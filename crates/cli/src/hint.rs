@@ -108,9 +108,7 @@ fn hint_of_client(error: &ClientError) -> Option<&'static str> {
         Api::UnknownNode => {
             "`quorate node list` lists nodes with a session, and those cordoned or draining"
         }
-        Api::UnknownSession => {
-            "`quorate node list` lists the sessions of nodes, the console those of ZooKeeper's clients"
-        }
+        Api::UnknownSession => "`quorate session list` lists the sessions",
         Api::UnknownOperation => "`quorate op list` lists the operations",
         Api::GroupExists => {
             "`quorate group show NAME` shows it; `quorate group apply` creates only what is missing"

@@ -9,6 +9,7 @@ pub(crate) mod details;
 pub(crate) mod item;
 pub(crate) mod orders;
 pub(crate) mod writer;
+mod znodes;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,6 +6,7 @@
 mod acl;
 mod clients;
 mod command;
+mod data;
 mod import;
 mod path;
 mod stored;
@@ -28,7 +29,7 @@ pub use self::command::{TREE_SCOPE, TreeCommand, TreeReply};
 pub use self::import::ImportedZnode;
 pub use self::path::{Path, is_valid_path, parent_of};
 pub use self::write::{
-    ChangeKind, Create, ErrorCode, Failure, TreeChange, Txn, TxnResult, Write, Written,
+    Author, ChangeKind, Create, ErrorCode, Failure, TreeChange, Txn, TxnResult, Write, Written,
 };
 pub use self::znode::{CONTAINER_IDLE_MS, Lifetime, Stat, Znode, Zxid};
 use crate::kv::Blob;

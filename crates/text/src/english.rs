@@ -4,7 +4,7 @@ use quorate_types::{
     AccessGrant, Action, DivergenceOrder, NodeAdmission, OperationOrder, TransferMode,
 };
 
-use crate::message::{Message as M, Quantity, StepEnd};
+use crate::message::{Message as M, Quantity, StepEnd, ZnodeWrite};
 use crate::word;
 
 pub(crate) fn sentence(message: &M) -> String {
@@ -141,6 +141,17 @@ false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
         M::ImportZnodes { count: 0, clears: false } => "complete the import of znodes".into(),
         M::ImportZnodes { count, clears: false } => format!("import {count} znodes"),
         M::ImportZnodes { count, clears: true } => format!("replace the ZooKeeper tree by {count} imported znodes"),
+        M::WriteZnode { path, request, session, address } => {
+            let verb = match request {
+                ZnodeWrite::Create => "create",
+                ZnodeWrite::Delete => "delete",
+                ZnodeWrite::SetData => "set the data of",
+                ZnodeWrite::SetAcl => "set the ACL of",
+            };
+            format!("{verb} znode {path:?}, in session {:#x} from {address}", session.0)
+        }
+        M::EphemeralZnodeEnded { path, session } => format!("znode {path:?} is deleted: session {:#x} has ended", session.0),
+        M::ZnodeExpired { path } => format!("znode {path:?} is deleted: it has expired"),
         M::Restored { items, root } => format!("the cluster was restored from a snapshot, whose audit log had the checkpoint {items}:{root}"),
         M::LacksRole => "its user lacks the role `node` for the group".into(),
         M::ManagedDatabase => "it is a managed database, which has one shard".into(),

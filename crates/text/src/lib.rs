@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use field::Field;
 pub use level2::KEEP_RECORD_AT_LEVEL2;
-pub use message::{Message, Quantity, StepEnd};
+pub use message::{Message, Quantity, StepEnd, ZnodeWrite};
 pub use printable::{is_unprintable, printable, word};
 
 /// The words by which etcd's API refuses a name or a password. Its code does not tell that from

@@ -466,6 +466,29 @@ pub enum Message {
         count: u64,
         clears: bool,
     },
+    WriteZnode {
+        path: String,
+        request: ZnodeWrite,
+        session: SessionId,
+        address: String,
+    },
+    EphemeralZnodeEnded {
+        path: String,
+        session: SessionId,
+    },
+    ZnodeExpired {
+        path: String,
+    },
+}
+
+/// A request of ZooKeeper's protocol that changes a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ZnodeWrite {
+    Create,
+    Delete,
+    SetData,
+    SetAcl,
 }
 
 /// How an attempt at a step of an operation ended.

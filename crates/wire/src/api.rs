@@ -73,7 +73,10 @@ pub use status::{
     ServerStatus, VoterTiming, Warning,
 };
 pub use stream::{NodeDown, NodeUp, RequestDone, WatchGroups, WatchItem};
-pub use tree::{ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodeAcl, ZnodePage};
+pub use tree::{
+    ImportZnodes, ListTreeSessions, ListZnodes, TreeSession, TreeSessionPage, TreeStatus, Znode,
+    ZnodeAcl, ZnodePage,
+};
 
 /// The contract version that this build speaks as a client.
 pub const CONTRACT: quorate_types::ContractVersion = quorate_types::ContractVersion(1);

@@ -227,6 +227,9 @@ macro_rules! native_calls {
             /// This server's ZooKeeper port, and the size of the tree.
             GetTreeStatus [Role(View), Read, Diagnosis]
             fn get_tree_status() -> TreeStatus { refuse(NO_TREE) }
+            /// A page of the sessions of ZooKeeper's clients.
+            ListTreeSessions [Role(View), Read]
+            fn list_tree_sessions(ListTreeSessions) -> TreeSessionPage { refuse(NO_TREE) }
             /// A page of the tree, whatever its ACLs say.
             ListZnodes [Admin, Other]
             fn list_znodes(ListZnodes) -> ZnodePage { refuse(NO_TREE) }

@@ -215,7 +215,7 @@ impl AuditArgs {
                 if *off {
                     prefixes::check_uncovered(&client()?, prefix).await?;
                 } else {
-                    prefixes::check_can_match(prefix)?;
+                    prefixes::note_if_no_path(prefix);
                 }
                 let change = AccessChange::RecordKeys {
                     prefix: prefix.clone(),

@@ -17,6 +17,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::hosts::with_200_files;
 use crate::support::access::{commands_by_users, fed};
+use crate::support::audit::recorded;
 use crate::support::certificates::Authority;
 use crate::support::{Cluster, Process, eventually, get, quorate, run};
 
@@ -197,12 +198,39 @@ fn a_session_is_revoked_by_the_id_that_its_client_logs() {
     let (mut holder, mut other) = (servers.connect(0, &Hello::new(10_000)), servers.open(0));
     ok(&mut holder, &create("/lock", b"", Create::EPHEMERAL));
     let id = format!("{:#x}", holder.welcome().session);
-    for flag in ["--dry-run", "--yes"] {
-        servers.cluster.run(&["session", "revoke", &id, flag]).ok();
-    }
+    let listed = servers.cluster.run(&["session", "list"]).ok();
+    let line = listed.lines().find(|line| line.starts_with(&id)).unwrap();
+    assert!(line.contains("ZooKeeper client 127.0.0.1:"), "{listed}");
+    let revoke = |id, flag| servers.cluster.run(&["session", "revoke", id, flag]);
+    assert!(
+        revoke(&id, "--dry-run")
+            .ok()
+            .contains("ephemeral znodes: 1")
+    );
+    revoke("0x777", "--dry-run").fails(3, "no node or ZooKeeper client has");
+    revoke(&id, "--yes").ok();
     eventually("the lock is free", || {
         (data_of(&mut other, "/lock") == Err(Code::NO_NODE)).then_some(())
     });
+}
+
+#[test]
+fn the_audit_log_names_the_session_that_wrote_a_znode() {
+    let servers = Servers::start(1, &[]);
+    let audit = |words: &[&str]| servers.cluster.run(&[&["audit"], words].concat()).ok();
+    recorded(&servers.cluster);
+    audit(&["record-keys", "zookeeper:/lock"]);
+    let mut session = servers.open(0);
+    ok(&mut session, &create("/lock", b"", Create::EPHEMERAL));
+    ok(&mut session, &Request::Close);
+    let id = format!("session {:#x}", session.welcome().session);
+    let lines = eventually("the deletion is recorded", || {
+        let lines = audit(&["key", "zookeeper:/lock"]);
+        lines.contains(&format!("{id} has ended")).then_some(lines)
+    });
+    let created = format!(r#"create znode "/lock", in {id} from 127.0.0.1:"#);
+    assert!(lines.contains(&created), "{lines}");
+    audit(&["verify"]);
 }
 
 #[test]
@@ -293,7 +321,11 @@ fn a_server_without_the_port_and_a_path_without_a_slash_are_pointed_out() {
     let record = servers
         .cluster
         .run(&["audit", "record-keys", "zookeeper:solr"]);
-    record.fails(2, "no znode's path begins with");
+    assert!(
+        record.err.contains("no znode's path begins with"),
+        "{record:?}"
+    );
+    record.ok();
 }
 
 #[test]
@@ -324,6 +356,10 @@ fn under_access_control_only_a_user_with_the_role_gets_in() {
         fed(&mut cluster.quorate(&["access", "add-user", user]), "pw").ok();
         cluster.run(&["access", "grant", user, role]).ok();
     }
+    fed(&mut cluster.quorate(&["access", "add-user", "tim"]), "pw").ok();
+    cluster
+        .run(&["access", "grant", "tim", "viewer", "team/"])
+        .ok();
     cluster.run(&["access", "enable"]).ok();
     assert!(early.call(&Request::read(ReadKind::Data, "/")).is_err());
     assert!(Client::connect(servers.socket(0), &Hello::new(40_000)).is_err());
@@ -341,6 +377,10 @@ fn under_access_control_only_a_user_with_the_role_gets_in() {
     });
     let mut session = servers.open(0);
     assert_eq!(data_of(&mut session, "/private"), Err(Code::NO_AUTH));
+    for (user, is_shown) in [("vera", true), ("tim", false)] {
+        let listed = as_user(user, &["session", "list"]).ok();
+        assert_eq!(listed.contains("user solr"), is_shown, "{listed}");
+    }
     change("revoke").ok();
     assert!(session.call(&Request::read(ReadKind::Data, "/")).is_err());
 }

@@ -1,7 +1,9 @@
 //! Calls around the tree of ZooKeeper's protocol.
 
 use quorate_wire::ApiClient;
-use quorate_wire::api::{Done, ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodePage};
+use quorate_wire::api::{
+    Done, ImportZnodes, ListTreeSessions, ListZnodes, TreeSession, TreeStatus, Znode, ZnodePage,
+};
 
 use super::Client;
 use crate::error::Error;
@@ -16,6 +18,23 @@ impl Client {
             api.get_tree_status(timeout).await
         })
         .await
+    }
+
+    /// The sessions of ZooKeeper's clients, by id; none without a role for `zookeeper/`.
+    ///
+    /// # Errors
+    /// `Retry`: no server answers. `Invalid`: the server is older than 0.4.0.
+    pub async fn list_tree_sessions(&self) -> Result<Vec<TreeSession>, Error> {
+        let (mut sessions, mut after) = (Vec::new(), None);
+        loop {
+            let (what, request) = ("list ZooKeeper sessions", ListTreeSessions::new(after));
+            let page = (self.read(what, ApiClient::list_tree_sessions, request)).await?;
+            sessions.extend(page.sessions);
+            after = page.next;
+            if after.is_none() {
+                return Ok(sessions);
+            }
+        }
     }
 
     /// A page of the znodes that are not ephemeral, whatever their ACLs say.

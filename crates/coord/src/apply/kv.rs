@@ -133,8 +133,8 @@ impl State {
         }
         let (sessions, tree) = (&self.sessions, &self.tree);
         let lives = |id: u64| {
-            (sessions.get(SessionId(id)))
-                .is_some_and(|lease| !lease.revoked && tree.client(lease.key.id).is_none())
+            let lease = tree.lease_or_node_session(sessions, SessionId(id));
+            lease.is_some_and(|lease| !lease.revoked)
         };
         let reply = self.kv.execute(op, &lives)?;
         Ok(Reply::Kv {
@@ -187,10 +187,7 @@ impl State {
     ) -> Outcome {
         self.check_open()?;
         self.auth.check_lease(caller, id, &self.kv.lease_lookup())?;
-        // The client of a ZooKeeper session believes in it, so it cannot end at once.
-        let session = self.sessions.get(SessionId(id));
-        let Some(session) = session.filter(|session| self.tree.client(session.key.id).is_none())
-        else {
+        let Some(session) = self.lease_or_node_session(SessionId(id)) else {
             return Err(KvError::LeaseNotFound { lease: id }.into());
         };
         if let Some(node) = &session.node {

@@ -9,6 +9,7 @@ use quorate_types::{Cause, LogIndex, NAME_BYTES_MAX, Phase, Principal, Term, Tra
 use crate::access::SERVERS;
 use crate::audit::RecordStore;
 use crate::audit::item::{ChangedKey, RecordedItem};
+use crate::audit::znodes;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::{Context, Notes};
 use crate::event::Event;
@@ -17,7 +18,7 @@ use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::kv::{KvCaller, KvChange, KvStore};
 use crate::level::{Now, Rule};
 use crate::reply::{Outcome, Rejection};
-use crate::tree::{AUDIT_PREFIX, ChangeKind};
+use crate::tree::TreeStore;
 
 /// About the most bytes of names in one item, so that it fits into a message.
 const NAME_BYTES_TOGETHER: usize = 3 * 1024 * 1024;
@@ -35,6 +36,7 @@ struct Noted {
     changes: Vec<Change>,
     moves: Vec<Move>,
     keys: Vec<ChangedKey>,
+    znodes: Vec<Change>,
 }
 
 /// Records one entry. Call `record_deadlines` before its command, and `record_changes` after it.
@@ -42,6 +44,7 @@ pub(crate) struct AuditWriter<'a> {
     pub(crate) record: &'a mut Arc<RecordStore>,
     pub(crate) groups: &'a GroupStore,
     pub(crate) kv: &'a KvStore,
+    pub(crate) tree: &'a TreeStore,
     /// The entry's index and term.
     pub(crate) applied: (LogIndex, Term),
     pub(crate) now: Now,
@@ -107,22 +110,6 @@ impl AuditWriter<'_> {
             is_deleted: matches!(change, KvChange::Delete { .. }),
         };
         changed.map(change).collect()
-    }
-
-    /// The changes of znodes that are recorded. Each is named like a key with [`AUDIT_PREFIX`].
-    fn changed_znodes(&self, events: &[Event]) -> impl Iterator<Item = ChangedKey> {
-        let is_marked = |path: &str| {
-            let prefixes = self.record.prefixes.iter();
-            let mut paths = prefixes.filter_map(|prefix| prefix.strip_prefix(AUDIT_PREFIX));
-            paths.any(|prefix| path.starts_with(prefix))
-        };
-        events.iter().filter_map(move |event| match event {
-            Event::TreeChanged(change) if is_marked(&change.path) => Some(ChangedKey {
-                key: format!("{AUDIT_PREFIX}{}", change.path).as_str().into(),
-                is_deleted: change.kind == ChangeKind::Deleted,
-            }),
-            _ => None,
-        })
     }
 
     /// Records what happened before the command. Any entry can bring a deadline about, so its user
@@ -215,18 +202,19 @@ impl AuditWriter<'_> {
         let is_of_group =
             |changed: &mut ChangedKey| changed.key.starts_with(GROUP_KEYS_PREFIX.as_bytes());
         unordered.keys = found.keys.extract_if(.., is_of_group).collect();
-        let is_own_key = matches!(
-            envelope.command,
-            Command::Kv { .. } | Command::RevokeLease { .. } | Command::Tree(_)
-        );
+        let has_written = match envelope.command {
+            Command::Kv { .. } | Command::RevokeLease { .. } => !found.keys.is_empty(),
+            Command::Tree(_) => !found.znodes.is_empty(),
+            _ => false,
+        };
         let is_order = matches!(found.changes.first(), Some(Change::Ordered { .. }));
-        if is_own_key && !is_order && !found.keys.is_empty() {
+        if has_written && !is_order {
             // The user has changed the keys, and not what else happened, such as the end of a step.
             unordered.changes = std::mem::take(&mut found.changes);
         }
         let mut by = match found.changes.first() {
             Some(Change::Ordered { .. }) => user_of(envelope),
-            None if is_own_key && !found.keys.is_empty() => user_of(envelope),
+            None if has_written => user_of(envelope),
             // Nobody ordered the others: a session expired, say.
             _ => {
                 found.moves.append(&mut unordered.moves);
@@ -268,12 +256,11 @@ impl AuditWriter<'_> {
         changes.append(&mut cx.notes.steps);
         let ended = cx.notes.ended.drain(..);
         changes.extend(ended.map(|(node, cause)| Change::SessionEnded { node, cause }));
-        let mut keys = self.changed_keys(keys_begun);
-        keys.extend(self.changed_znodes(&cx.events[begun..end]));
         Noted {
             changes,
             moves: self.moves_in(&cx.events[begun..end]),
-            keys,
+            keys: self.changed_keys(keys_begun),
+            znodes: znodes::recorded(self.record, self.tree, &cx.events[begun..end]),
         }
     }
 
@@ -303,6 +290,11 @@ impl AuditWriter<'_> {
                 item.push(Change::Tenures(Moves::pack(some, self.now.revision)));
             }
             self.add_item(by.clone(), trace, item, some_keys, events);
+        }
+        let mut rest = found.znodes;
+        while !rest.is_empty() {
+            let item = take_some(&mut rest, &mut 0, znodes::size_bytes);
+            self.add_item(by.clone(), trace, item, Vec::new(), events);
         }
     }
 

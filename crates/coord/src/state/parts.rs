@@ -111,6 +111,12 @@ impl State {
         self.sessions.get(id)
     }
 
+    /// A session, unless it is a ZooKeeper client's, which only that port may use.
+    #[must_use]
+    pub fn lease_or_node_session(&self, id: SessionId) -> Option<&Session> {
+        self.tree.lease_or_node_session(&self.sessions, id)
+    }
+
     /// A node: live, or remembered as cordoned or draining.
     #[must_use]
     pub fn node(&self, name: &NodeName) -> Option<&Node> {
@@ -246,6 +252,7 @@ impl State {
             record: &mut self.record,
             groups: &self.groups,
             kv: &self.kv,
+            tree: &self.tree,
             applied: (self.applied_index, self.applied_term),
         }
     }

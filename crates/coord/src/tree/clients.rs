@@ -1,6 +1,7 @@
 //! The sessions of ZooKeeper's clients. Each is one of our sessions without a node; this file has
 //! what it needs beyond that.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use quorate_types::{ClusterTime, SessionId};
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::event::Event;
 use crate::kv::effort::{key_effort, sum_up_to};
+use crate::sessions::{Session, SessionStore};
 use crate::tree::TreeStore;
 
 /// A hash of a session's random password, so that no log or snapshot lets its reader resume it.
@@ -35,6 +37,32 @@ impl TreeStore {
     /// The sessions of all clients.
     pub fn sessions(&self) -> impl ExactSizeIterator<Item = SessionId> {
         self.clients.keys().copied()
+    }
+
+    /// The clients by session: all, or those after one.
+    pub fn clients_after(
+        &self,
+        session: Option<SessionId>,
+    ) -> impl Iterator<Item = (SessionId, &Client)> {
+        let from = session.map_or(Bound::Unbounded, Bound::Excluded);
+        let found = self.clients.range((from, Bound::Unbounded));
+        found.map(|(id, client)| (*id, client.as_ref()))
+    }
+
+    /// How many ephemeral znodes a session owns. O(n).
+    #[must_use]
+    pub fn ephemeral_count_of(&self, session: SessionId) -> usize {
+        self.ephemeral_keys(session).count()
+    }
+
+    /// A session as the other APIs see it. They must not renew, resume or end that of a ZooKeeper
+    /// client, which would go on believing in its locks.
+    pub(crate) fn lease_or_node_session<'a>(
+        &self,
+        sessions: &'a SessionStore,
+        id: SessionId,
+    ) -> Option<&'a Session> {
+        sessions.get(id).filter(|_| self.client(id).is_none())
     }
 
     /// Forgets a client whose session has ended, and deletes its ephemeral znodes.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kv::Blob;
 use crate::reply::{Outcome, Rejection, done, excerpt};
+use crate::tree::data::Data;
 use crate::tree::znode::data_bytes;
 use crate::tree::{
     Acl, BUILT_IN_PATHS, ErrorCode, Path, Stat, TreeStore, Znode, Zxid, acl, is_valid_path, key,
@@ -66,7 +67,7 @@ impl TreeStore {
         // Only validates. The list stays as it is, even with an entry twice.
         acl::resolve(&imported.acl, &[])?;
         let mut znode = Znode {
-            data: imported.data.clone(),
+            data: Data::of(imported.data.as_ref()),
             mzxid: stat.mzxid,
             pzxid: stat.pzxid,
             mtime_ms: stat.mtime_ms,

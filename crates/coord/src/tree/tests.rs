@@ -111,6 +111,23 @@ impl World {
         self.apply(RequestKey::Internal, Command::Advance).unwrap();
     }
 
+    /// What the last command added to the audit log, each change after its user.
+    fn recorded(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for event in &self.events {
+            if let Event::Recorded { item, .. } = event {
+                let item = quorate_record::Item::decode(&item.encode()).unwrap();
+                lines.extend(item.changes.iter().map(|change| match change {
+                    quorate_record::Change::Ordered { what, .. } => {
+                        format!("{}: {}", item.by, what.render())
+                    }
+                    other => panic!("{other:?}"),
+                }));
+            }
+        }
+        lines
+    }
+
     fn has(&self, path: &str) -> bool {
         self.state.tree().get(path).is_some()
     }
@@ -376,19 +393,34 @@ fn audit_log_records_the_chosen_paths_under_their_writer() {
         world.run(Command::Access { change }).unwrap();
     }
     let session = world.open();
-    let txn = [create("/hbase", 0), create("/hbase/master", 0)];
+    let (path, acl, version) = ("/hbase/a".into(), vec![Acl::anyone(Perms::ALL)], -1);
+    let txn = [
+        create("/hbase", Create::PERSISTENT),
+        create("/hbase/a", Create::PERSISTENT),
+        set("/hbase/a", "new"),
+        Write::SetAcl { path, acl, version },
+        delete("/hbase/a"),
+    ];
     world.write(session, &txn).unwrap();
-    let Some(Event::Recorded { item, .. }) = world.events.last() else {
-        panic!("{:?}", world.events);
-    };
-    let item = format!(
-        "{:?}",
-        quorate_record::Item::decode(&item.encode()).unwrap()
-    );
-    assert!(
-        item.contains("app") && item.matches("Key").count() == 1,
-        "{item}"
-    );
+    let id = format!("{:#x}", session.id.0);
+    let expected = ["create", "set the data of", "set the ACL of", "delete"]
+        .map(|verb| format!(r#"app: {verb} znode "/hbase/a", in session {id} from host:1"#));
+    assert_eq!(world.recorded(), expected);
+
+    let ttl = Write::Create(Create {
+        ttl_ms: 100,
+        ..Create::open("/hbase/ttl", b"", Create::TTL)
+    });
+    let txn = [create("/hbase/master", Create::EPHEMERAL), ttl];
+    world.write(session, &txn).unwrap();
+    // Another user's command brings the deadline about.
+    world.now = world.now.plus_ms(100);
+    world.open();
+    let expired = r#"quorate: znode "/hbase/ttl" is deleted: it has expired"#;
+    assert_eq!(world.recorded(), [expired]);
+    world.run(Command::CloseSession { session }).unwrap();
+    let ended = format!(r#"quorate: znode "/hbase/master" is deleted: session {id} has ended"#);
+    assert_eq!(world.recorded(), [ended]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::event::Event;
 use crate::kv::Blob;
 use crate::tree::acl::{self, Acl, Id, Perms};
+use crate::tree::data::Data;
 use crate::tree::path::{self, Path, is_valid_path, parent_of};
 use crate::tree::znode::{Lifetime, Stat, Znode, Zxid, data_bytes};
 use crate::tree::{BUILT_IN_PATHS, TreeStore, key};
@@ -237,6 +238,17 @@ pub enum ChangeKind {
     AclSet,
 }
 
+/// Who or what changed a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Author {
+    /// A request of this session.
+    Request(SessionId),
+    /// The end of this session, which owned the znode.
+    SessionEnd(SessionId),
+    /// The expiry of a container or a TTL node.
+    Expiry,
+}
+
 /// A change of one znode, for watches and the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TreeChange {
@@ -244,6 +256,8 @@ pub struct TreeChange {
     pub zxid: Zxid,
     /// What happened.
     pub kind: ChangeKind,
+    /// Who or what caused it.
+    pub by: Author,
     /// The znode.
     pub path: Path,
     /// The znode's ACL, which says who may hear of the change.
@@ -263,6 +277,10 @@ pub(super) struct Caller<'a> {
 }
 
 impl Caller<'_> {
+    fn author(&self) -> Author {
+        Author::Request(self.session)
+    }
+
     fn check_right(&self, znode: &Znode, wanted: Perms) -> Result<(), ErrorCode> {
         let is_allowed = acl::allows(&znode.acl, wanted, self.identities);
         require(is_allowed, ErrorCode::NoAuth)
@@ -326,7 +344,7 @@ impl TreeStore {
                 let znode = self.find(path)?;
                 check_version(znode.version, *version)?;
                 require(znode.children == 0, ErrorCode::NotEmpty)?;
-                self.delete(Arc::clone(path), caller.now, events);
+                self.delete(Arc::clone(path), caller.author(), caller.now, events);
                 Ok(Written::Deleted)
             }
             Write::SetData {
@@ -376,7 +394,7 @@ impl TreeStore {
         let zxid = self.zxid.next();
         let acl = acl::share(acl, &previous.acl);
         let znode = Znode {
-            data: create.data.clone(),
+            data: Data::of(create.data.as_ref()),
             lifetime,
             ..Znode::new(Arc::clone(&acl), zxid, caller.wall_ms)
         };
@@ -390,6 +408,7 @@ impl TreeStore {
         events.push(Event::TreeChanged(TreeChange {
             zxid,
             kind: ChangeKind::Created,
+            by: caller.author(),
             path: Arc::clone(&path),
             acl,
             parent_acl: Some(Arc::clone(&parent.acl)),
@@ -398,7 +417,7 @@ impl TreeStore {
     }
 
     /// Deletes a znode that exists and has no children, as part of the next transaction.
-    fn delete(&mut self, path: Path, now: ClusterTime, events: &mut Vec<Event>) {
+    fn delete(&mut self, path: Path, by: Author, now: ClusterTime, events: &mut Vec<Event>) {
         let zxid = self.zxid.next();
         let znode = self.remove(&key(&path));
         let parent_path = parent_of(&path).expect("the path has a slash");
@@ -412,6 +431,7 @@ impl TreeStore {
         events.push(Event::TreeChanged(TreeChange {
             zxid,
             kind: ChangeKind::Deleted,
+            by,
             path,
             acl: Arc::clone(&znode.acl),
             parent_acl: Some(Arc::clone(&parent.acl)),
@@ -428,18 +448,18 @@ impl TreeStore {
         require(is_valid_path(path), ErrorCode::BadArguments)?;
         let znode = self.find(path)?;
         caller.check_right(znode, Perms::WRITE)?;
-        caller.check_room(data_bytes(data) > data_bytes(znode.data.as_ref()))?;
+        caller.check_room(data_bytes(data) > znode.data.len())?;
         check_version(znode.version, version)?;
         let zxid = self.zxid.next();
         let znode = self.edit(&key(path), |znode| {
-            znode.data = data.cloned();
+            znode.data = Data::of(data);
             znode.version = znode.version.wrapping_add(1);
             (znode.mzxid, znode.mtime_ms) = (zxid, caller.wall_ms);
             if let Lifetime::Ttl { written_at, .. } = &mut znode.lifetime {
                 *written_at = caller.now;
             }
         });
-        events.push(changed(zxid, ChangeKind::DataSet, path, znode));
+        events.push(changed(caller, zxid, ChangeKind::DataSet, path, znode));
         Ok(Written::DataSet(znode.stat()))
     }
 
@@ -461,7 +481,7 @@ impl TreeStore {
             znode.acl = acl::share(acl, &znode.acl);
             znode.aversion = znode.aversion.wrapping_add(1);
         });
-        events.push(changed(zxid, ChangeKind::AclSet, path, znode));
+        events.push(changed(caller, zxid, ChangeKind::AclSet, path, znode));
         Ok(Written::AclSet(znode.stat()))
     }
 
@@ -475,7 +495,7 @@ impl TreeStore {
         let paths = Vec::from_iter(self.ephemerals_of(session));
         if !paths.is_empty() {
             for path in paths {
-                self.delete(path.into(), now, events);
+                self.delete(path.into(), Author::SessionEnd(session), now, events);
             }
             self.zxid = self.zxid.next();
         }
@@ -487,16 +507,17 @@ impl TreeStore {
             let Some((_, key)) = self.expiries.get_min().filter(|(at, _)| *at <= now) else {
                 return;
             };
-            self.delete(path::path_of(key).into(), now, events);
+            self.delete(path::path_of(key).into(), Author::Expiry, now, events);
             self.zxid = self.zxid.next();
         }
     }
 }
 
-fn changed(zxid: Zxid, kind: ChangeKind, path: &Path, znode: &Znode) -> Event {
+fn changed(caller: Caller<'_>, zxid: Zxid, kind: ChangeKind, path: &Path, znode: &Znode) -> Event {
     Event::TreeChanged(TreeChange {
         zxid,
         kind,
+        by: caller.author(),
         path: Arc::clone(path),
         acl: Arc::clone(&znode.acl),
         parent_acl: None,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kv::Blob;
 use crate::tree::acl::{self, Acl, Perms};
+use crate::tree::data::Data;
 
 /// How long a container stays after it has lost its last child: the mean of ZooKeeper, which looks
 /// once a minute. Recipes that create a parent and then a child rely on some delay.
@@ -48,8 +49,7 @@ pub enum Lifetime {
 /// A node of the tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Znode {
-    /// Clients tell null from empty.
-    pub data: Option<Blob>,
+    pub(super) data: Data,
     /// Never empty.
     pub acl: Arc<[Acl]>,
     /// What deletes it.
@@ -105,7 +105,7 @@ impl Stat {
 impl Znode {
     pub(super) fn new(acl: Arc<[Acl]>, zxid: Zxid, wall_ms: i64) -> Self {
         Self {
-            data: None,
+            data: Data::of(None),
             acl,
             lifetime: Lifetime::Persistent,
             czxid: zxid,
@@ -123,11 +123,23 @@ impl Znode {
     pub(super) fn built_in(children: u32, is_config: bool) -> Self {
         let perms = if is_config { Perms::READ } else { Perms::ALL };
         Self {
-            data: Some(Blob::default()),
+            data: Data::of(Some(&Blob::default())),
             aversion: -i32::from(is_config),
             children,
             ..Self::new([Acl::anyone(perms)].into(), Zxid(0), 0)
         }
+    }
+
+    /// Its data. Clients tell null from empty.
+    #[must_use]
+    pub fn data(&self) -> Option<&[u8]> {
+        self.data.as_bytes()
+    }
+
+    /// Like [`data`](Self::data), for a reply. Long data are shared.
+    #[must_use]
+    pub fn to_blob(&self) -> Option<Blob> {
+        self.data.to_blob()
     }
 
     /// Its metadata.
@@ -144,7 +156,7 @@ impl Znode {
             cversion: (self.children_created.wrapping_mul(2)).wrapping_sub(children),
             aversion: self.aversion,
             ephemeral_owner: self.owner().map_or(0, |owner| owner.0.cast_signed()),
-            data_length: data_bytes(self.data.as_ref()) as i32,
+            data_length: self.data.len() as i32,
             children,
             pzxid: self.pzxid,
         }
@@ -172,7 +184,7 @@ impl Znode {
     }
 
     pub(super) fn size_bytes(&self, key: &[u8]) -> u64 {
-        let data = data_bytes(self.data.as_ref());
+        let data = self.data.len();
         let is_built_in = self.czxid == Zxid(0);
         let rest = OVERHEAD_BYTES + key.len() + acl::size_bytes(&self.acl);
         (data + if is_built_in { 0 } else { rest }) as u64

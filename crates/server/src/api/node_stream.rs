@@ -229,8 +229,7 @@ async fn resume(
         };
         version = api.reach(index, Revision::ZERO).await.map_err(late)?;
     }
-    // A ZooKeeper client's session is resumed only with its password, at its port.
-    if version.state.tree().client(session.id).is_some() {
+    if version.state.lease_or_node_session(session.id).is_none() {
         return Ok(None);
     }
     if version.state.nodes().is_ownerless(session) {

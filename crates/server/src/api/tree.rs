@@ -1,18 +1,23 @@
 //! The tree of ZooKeeper's protocol, for operators: its status, and copies in both directions.
 
-use quorate_coord::tree::{self, Acl, Id, ImportedZnode, Perms, Stat, TreeCommand, Zxid};
+use quorate_coord::tree::{
+    self, Acl, Id, ImportedZnode, Perms, Stat, TREE_SCOPE, TreeCommand, Zxid,
+};
 use quorate_coord::{AuditCommand, Command, Rule};
 use quorate_replica::Refusal;
 use quorate_replica::admission::Use;
 use quorate_types::Action;
 use quorate_wire::api::{
-    ApiError, Done, Freshness, ImportZnodes, ListZnodes, TreeStatus, Znode, ZnodeAcl, ZnodePage,
+    ApiError, Done, Freshness, ImportZnodes, ListTreeSessions, ListZnodes, TreeSession,
+    TreeSessionPage, TreeStatus, Znode, ZnodeAcl, ZnodePage,
 };
 
 use super::{ApiState, Caller, refusal};
+use crate::access::may_view;
 
 /// A page ends with the znode that reaches this size.
 const PAGE_BYTES: usize = 256 << 10;
+const PAGE_SESSIONS: usize = 1_000;
 const CLIENTS_NAMED: usize = 10;
 
 fn exported(path: String, znode: &tree::Znode) -> Znode {
@@ -22,7 +27,7 @@ fn exported(path: String, znode: &tree::Znode) -> Znode {
     let stat = znode.stat();
     Znode::new(
         path,
-        znode.data.as_deref().map(<[u8]>::to_vec),
+        znode.data().map(<[u8]>::to_vec),
         znode.acl.iter().map(entry).collect(),
         stat.czxid.0,
         stat.mzxid.0,
@@ -74,6 +79,33 @@ impl ApiState {
         ))
     }
 
+    pub(super) async fn list_tree_sessions(
+        &self,
+        caller: &Caller,
+        request: ListTreeSessions,
+    ) -> Result<TreeSessionPage, ApiError> {
+        let version = self.view(caller, Freshness::default(), None).await?;
+        let (state, tree) = (&version.state, version.state.tree());
+        if !may_view(state, &caller.principal, TREE_SCOPE) {
+            return Ok(TreeSessionPage::new(Vec::new(), None));
+        }
+        let _permit = self.admit_list(caller).await?;
+        let clients = tree.clients_after(request.after).take(PAGE_SESSIONS);
+        let sessions = Vec::from_iter(clients.map(|(id, client)| {
+            let session = state.session(id).expect("each client has a live session");
+            TreeSession::new(
+                id,
+                client.address.clone(),
+                session.principal.clone(),
+                session.ttl_ms,
+                tree.ephemeral_count_of(id) as u64,
+                session.revoked,
+            )
+        }));
+        let next = sessions.get(PAGE_SESSIONS - 1).map(|last| last.id);
+        Ok(TreeSessionPage::new(sessions, next))
+    }
+
     /// Only for administrators, since it ignores ACLs and shows their hashes.
     pub(super) async fn list_znodes(
         &self,
@@ -119,7 +151,6 @@ impl ApiState {
             znodes,
             next,
             clients.collect(),
-            tree.ephemeral_count() as u64,
             tree.is_incomplete(),
             quota_bytes.saturating_sub(version.state.kv().size_bytes()),
         ))

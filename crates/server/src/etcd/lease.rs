@@ -38,14 +38,9 @@ fn seconds(ttl_ms: u64) -> i64 {
     convert::signed((ttl_ms / 1_000).max(1))
 }
 
-/// The session with this id, unless it is a ZooKeeper client's, which etcd's API does not show.
-fn lease_of(state: &State, id: SessionId) -> Option<&quorate_coord::Session> {
-    (state.session(id)).filter(|_| state.tree().client(id).is_none())
-}
-
 /// The session of a lease, if there is one. Keeping it alive needs the right to write all its keys.
 fn renewable(state: &State, caller: &Caller, id: SessionId) -> Result<Option<SessionKey>, Status> {
-    let Some(session) = lease_of(state, id) else {
+    let Some(session) = state.lease_or_node_session(id) else {
         return Ok(None);
     };
     caller.check(state.auth(), |auth, user| {
@@ -283,7 +278,7 @@ impl Lease for Etcd {
         caller.check(version.state.auth(), AuthStore::check_known)?;
         let session = u64::try_from(id)
             .ok()
-            .and_then(|id| lease_of(&version.state, SessionId(id)));
+            .and_then(|id| version.state.lease_or_node_session(SessionId(id)));
         let remaining_ms = match session {
             Some(session) => self.remaining_ms(session.key).await?,
             None => None,
@@ -356,7 +351,7 @@ impl Lease for Etcd {
                 .sessions()
                 .iter()
                 .filter(|session| !session.revoked)
-                .filter_map(|session| lease_of(&version.state, session.key.id))
+                .filter_map(|session| version.state.lease_or_node_session(session.key.id))
                 .map(|session| pb::LeaseStatus {
                     id: session.key.id.0.cast_signed(),
                 })

@@ -1,5 +1,7 @@
 //! The tree of ZooKeeper's protocol. These types can grow: build them with `new`.
 
+use quorate_types::{Principal, SessionId};
+
 use super::Mutation;
 use super::extensible::extensible;
 
@@ -73,6 +75,42 @@ extensible! {
 }
 
 extensible! {
+    /// The session of a ZooKeeper client.
+    TreeSession {
+        /// Clients log it in hexadecimal.
+        id: SessionId,
+        /// Where its last connection came from.
+        address: String,
+        /// The user that opened it.
+        user: Principal,
+        /// Its TTL.
+        timeout_ms: u64,
+        /// How many ephemeral znodes it owns.
+        ephemeral_znodes: u64,
+        /// Whether it was revoked, and will end.
+        revoked: bool,
+    }
+}
+
+extensible! {
+    /// Asks for a page of sessions.
+    ListTreeSessions {
+        /// The `next` of the page before.
+        after: Option<SessionId>,
+    }
+}
+
+extensible! {
+    /// Sessions of ZooKeeper's clients.
+    TreeSessionPage {
+        /// By id.
+        sessions: Vec<TreeSession>,
+        /// `None` after the last page.
+        next: Option<SessionId>,
+    }
+}
+
+extensible! {
     /// Asks for a page of znodes.
     ListZnodes {
         /// The `next` of the page before.
@@ -91,8 +129,6 @@ extensible! {
         next: Option<String>,
         /// Up to ten sessions of ZooKeeper's clients, each with its address, for people.
         clients: Vec<String>,
-        /// How many znodes are ephemeral.
-        ephemeral: u64,
         /// Whether an import has begun, and not ended.
         is_incomplete: bool,
         /// What the server's quota leaves for the tree.

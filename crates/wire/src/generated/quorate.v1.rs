@@ -2221,12 +2221,37 @@ pub struct ListZnodesReply {
     pub next: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "4")]
     pub clients: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    #[prost(uint64, tag = "5")]
-    pub ephemeral: u64,
-    #[prost(bool, tag = "6")]
+    #[prost(bool, tag = "5")]
     pub is_incomplete: bool,
-    #[prost(uint64, tag = "7")]
+    #[prost(uint64, tag = "6")]
     pub room_bytes: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TreeSession {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(string, tag = "2")]
+    pub address: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "4")]
+    pub timeout_ms: u64,
+    #[prost(uint64, tag = "5")]
+    pub ephemeral_znodes: u64,
+    #[prost(bool, tag = "6")]
+    pub revoked: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListTreeSessionsRequest {
+    #[prost(uint64, tag = "1")]
+    pub after: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListTreeSessionsReply {
+    #[prost(message, repeated, tag = "1")]
+    pub sessions: ::prost::alloc::vec::Vec<TreeSession>,
+    #[prost(uint64, tag = "2")]
+    pub next: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchGroupsRequest {

@@ -59,6 +59,7 @@ pub enum Native {
     ReportTail,
     SteerDivergence,
     GetTreeStatus,
+    ListTreeSessions,
     ListZnodes,
     ImportZnodes,
     StartPacedOperation,
@@ -131,6 +132,7 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::ReportTail, "/quorate.v1.Quorate/ReportTail", false, false),
     Rpc::new(Native::SteerDivergence, "/quorate.v1.Quorate/SteerDivergence", false, false),
     Rpc::new(Native::GetTreeStatus, "/quorate.v1.Quorate/GetTreeStatus", false, false),
+    Rpc::new(Native::ListTreeSessions, "/quorate.v1.Quorate/ListTreeSessions", false, false),
     Rpc::new(Native::ListZnodes, "/quorate.v1.Quorate/ListZnodes", false, false),
     Rpc::new(Native::ImportZnodes, "/quorate.v1.Quorate/ImportZnodes", false, false),
     Rpc::new(Native::StartPacedOperation, "/quorate.v1.Quorate/StartPacedOperation", false, false),
@@ -306,6 +308,7 @@ pub(crate) mod request {
     pub(crate) type ReportTail = crate::proto::ReportTailRequest;
     pub(crate) type SteerDivergence = crate::proto::SteerDivergenceRequest;
     pub(crate) type GetTreeStatus = crate::proto::TreeStatusRequest;
+    pub(crate) type ListTreeSessions = crate::proto::ListTreeSessionsRequest;
     pub(crate) type ListZnodes = crate::proto::ListZnodesRequest;
     pub(crate) type ImportZnodes = crate::proto::ImportZnodesRequest;
     pub(crate) type StartPacedOperation = crate::proto::StartPacedOperationRequest;
@@ -378,6 +381,7 @@ pub(crate) mod reply {
     pub(crate) type ReportTail = crate::proto::MutationReply;
     pub(crate) type SteerDivergence = crate::proto::MutationReply;
     pub(crate) type GetTreeStatus = crate::proto::TreeStatusReply;
+    pub(crate) type ListTreeSessions = crate::proto::ListTreeSessionsReply;
     pub(crate) type ListZnodes = crate::proto::ListZnodesReply;
     pub(crate) type ImportZnodes = crate::proto::MutationReply;
     pub(crate) type StartPacedOperation = crate::proto::StartOperationReply;

@@ -52,7 +52,7 @@ impl<'a> Reader<'a> {
             ReadKind::Data => {
                 let znode = self.find(path, Perms::READ)?;
                 self.watch(read, Modes::DATA);
-                Ok(Reply::Data(znode.data.clone(), znode.stat()))
+                Ok(Reply::Data(znode.to_blob(), znode.stat()))
             }
             ReadKind::Children | ReadKind::ChildrenAndStat => {
                 let znode = self.find(path, Perms::READ)?;

@@ -20,14 +20,15 @@ struct Switch<'a> {
     setting: Option<(&'a str, bool)>,
 }
 
-/// Refuses a prefix of znodes that no path has.
-pub(super) fn check_can_match(prefix: &str) -> Result<(), Failure> {
-    match prefix.strip_prefix(AUDIT_PREFIX) {
-        Some(path) if !path.is_empty() && !path.starts_with('/') => {
-            let failure = Failure::usage(format!("no znode's path begins with {path:?}"));
-            Err(failure.with_hint(format!("write `{AUDIT_PREFIX}/{path}`")))
-        }
-        _ => Ok(()),
+/// Points out a prefix that looks meant for znodes, but matches none. It still matches keys.
+pub(super) fn note_if_no_path(prefix: &str) {
+    if let Some(path) = prefix.strip_prefix(AUDIT_PREFIX)
+        && !path.is_empty()
+        && !path.starts_with('/')
+    {
+        output::note(format!(
+            "note: no znode's path begins with {path:?}; for znodes, write `{AUDIT_PREFIX}/{path}`"
+        ));
     }
 }
 

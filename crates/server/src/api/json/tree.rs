@@ -68,7 +68,7 @@ impl Ask {
             "size_bytes": tree.size_bytes(),
         });
         if is_readable(znode) {
-            let data = znode.data.as_deref().unwrap_or_default();
+            let data = znode.data().unwrap_or_default();
             let acl = znode.acl.iter().map(|entry| {
                 // Not a digest's hash, from which a password could be guessed.
                 let name = match &*entry.id.scheme {
