@@ -83,7 +83,7 @@ impl Manager {
     }
 
     fn tail_of(&self, seen: &Observation, leader: FencingToken) -> Option<Tail> {
-        // Its position may not show yet that it has resynced.
+        // A driver may take a resynced database for a new copy, which has followed nobody.
         let has_resynced = seen.role.is_linked() && self.database.followed() == leader;
         (self.stored.unsaved_tail(&seen.log, leader)).filter(|_| !has_resynced)
     }

@@ -239,6 +239,26 @@ mod tests {
     }
 
     #[test]
+    fn a_resynced_copy_is_not_saved_before_it_hears_of_its_leaders_history() {
+        let [_, mut replica] = pair();
+        let (own, leader) = (restarted(file("b", 55, true, false)), FencingToken(8));
+        replica.observe(&own, || DataId(4));
+        replica.begin_following(leader);
+        let resynced = seen("2", Role::Parked, "unheard of", 0);
+        replica.observe(&resynced, || DataId(4));
+        assert!(replica.unsaved_tail(&resynced.log, leader).is_none());
+        // A later leader may lack it. After a restart, the files may be others.
+        assert!(
+            replica
+                .unsaved_tail(&resynced.log, FencingToken(9))
+                .is_some()
+        );
+        let swapped = seen("3", Role::Parked, "b", 70);
+        replica.observe(&swapped, || DataId(5));
+        assert!(replica.unsaved_tail(&swapped.log, leader).is_some());
+    }
+
+    #[test]
     fn an_empty_copy_is_trusted_only_if_it_had_no_files() {
         for has_files in [false, true] {
             let [_, mut stored] = pair();

@@ -56,7 +56,10 @@ impl Stored {
     /// What a copy would lose by following a tenure, unless that is saved.
     pub(crate) fn unsaved_tail(&self, log: &Log, token: FencingToken) -> Option<Tail> {
         let (copy, own) = (self.copy.as_ref()?, self.exact_position(log));
-        if own.is_some_and(|it| it.token >= token || it.token == FencingToken::ZERO) {
+        // The order to follow came after this question. What has arrived since is the leader's,
+        // even if no agent has explained its history yet.
+        let has_joined = copy.followed == token || own.is_some_and(|it| it.token >= token);
+        if has_joined || own.is_some_and(|it| it.token == FencingToken::ZERO) {
             return None;
         }
         let theirs = self.history(DataPosition { token, offset: 0 });
