@@ -10,6 +10,9 @@ mod lease;
 mod reads;
 mod serving;
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
