@@ -195,7 +195,7 @@ impl TreeStore {
     /// Adds a znode. The caller updates its parent.
     fn insert(&mut self, key: Blob, znode: Znode) {
         self.size_bytes += znode.size_bytes(&key);
-        if let Lifetime::Ephemeral(owner) = znode.lifetime {
+        if let Lifetime::Ephemeral(owner) = znode.lifetime() {
             self.ephemerals.insert((owner, key.clone()));
         }
         if let Some(at) = znode.expiry() {
@@ -208,7 +208,7 @@ impl TreeStore {
     fn remove(&mut self, key: &[u8]) -> Arc<Znode> {
         let (key, znode) = (self.znodes.remove_with_key(key)).expect("the caller has found it");
         self.size_bytes -= znode.size_bytes(&key);
-        if let Lifetime::Ephemeral(owner) = znode.lifetime {
+        if let Lifetime::Ephemeral(owner) = znode.lifetime() {
             self.ephemerals.remove(&(owner, key));
         } else if let Some(at) = znode.expiry() {
             self.expiries.remove(&(at, key));

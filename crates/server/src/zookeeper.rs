@@ -59,10 +59,11 @@ impl ZooKeeperPort {
         self.hub.usage()
     }
 
-    /// Why a client was recently turned away.
-    pub(crate) fn recent_refusal(&self) -> Option<String> {
+    /// How long ago a client was turned away, and why, if that was recently.
+    pub(crate) fn recent_refusal(&self) -> Option<(Duration, String)> {
         let refusal = self.refusal.load_full()?;
-        (refusal.0.elapsed() < REFUSAL_SHOWN).then(|| refusal.1.clone())
+        let age = refusal.0.elapsed();
+        (age < REFUSAL_SHOWN).then(|| (age, refusal.1.clone()))
     }
 
     /// The protocol cannot say why a connection is closed, so the log and `quorate status` do.
@@ -75,6 +76,15 @@ impl ZooKeeperPort {
                 format!(
                     "its user {user:?} lacks the role `node` for `{TREE_SCOPE}`; see docs/guides/zookeeper.md#access-control"
                 )
+            }
+            // `quorate status` has these from the state, for just as long as they hold.
+            Ended::Protocol(Closed::Rejected(rejection))
+                if matches!(
+                    **rejection,
+                    Rejection::TreeIncomplete | Rejection::TreeRestored { .. }
+                ) =>
+            {
+                return self.count_refusal(api, address, &ended.to_string());
             }
             Ended::Protocol(Closed::Malformed(Malformed::TooLarge { .. })) => format!(
                 "{ended}; raise `zookeeper.request_bytes_max`, or check that both sides agree on TLS"
@@ -100,12 +110,16 @@ impl ZooKeeperPort {
     }
 
     fn note_refusal(&self, api: &ApiState, address: SocketAddr, why: &str) {
-        api.metrics.zookeeper_refused.increment(1);
+        self.count_refusal(api, address, why);
         let why = format!("{}: {why}", address.ip());
-        if self.warnings.allows() {
-            tracing::warn!(error = why, "turned away a ZooKeeper client");
-        }
         self.refusal.store(Some(Arc::new((Instant::now(), why))));
+    }
+
+    fn count_refusal(&self, api: &ApiState, address: SocketAddr, why: &str) {
+        api.metrics.zookeeper_refused.increment(1);
+        if self.warnings.allows() {
+            tracing::warn!(%address, error = why, "turned away a ZooKeeper client");
+        }
     }
 }
 

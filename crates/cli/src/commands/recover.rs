@@ -57,6 +57,7 @@ struct Found {
     groups: u64,
     sessions: u64,
     keys: u64,
+    znodes: u64,
     members: Vec<String>,
     saved: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -112,12 +113,13 @@ impl RecoverArgs {
             groups: summary.groups,
             sessions: summary.sessions,
             keys: summary.keys,
+            znodes: summary.znodes,
             members: summary.members.clone(),
             saved: self.out.clone(),
             dropped: rescued.dropped.clone(),
         };
         let mut sentence = format!(
-            "member {} of cluster {}: term {}, entry {}; {} groups, {} sessions, {} keys at revision {}; members {}",
+            "member {} of cluster {}: term {}, entry {}; {} groups, {} sessions, {} keys at revision {}, {} znodes; members {}",
             found.member,
             found.cluster,
             found.term,
@@ -126,6 +128,7 @@ impl RecoverArgs {
             found.sessions,
             found.keys,
             found.kv_revision,
+            found.znodes,
             super::snapshot::members(&found.members)
         );
         sentence.extend(found.dropped.as_ref().map(describe));

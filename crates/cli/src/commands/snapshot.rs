@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use quorate_client::kv::revision_of;
-use quorate_server::{BackupCheck, Saved, SavedSummary, backup_identity, read_kept};
+use quorate_server::{BackupCheck, Saved, SavedSummary, ServerConfig, backup_identity, read_kept};
 use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
 use serde::Serialize;
 
@@ -67,8 +67,8 @@ struct RestoreArgs {
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does
-    /// until it has passed, and leases up to this TTL cannot be renewed. Default: 60s, or the
-    /// snapshot's longest lease of up to 10m.
+    /// until it has passed, and leases up to this TTL cannot be renewed. Default: the longest of
+    /// 60s, the snapshot's leases of up to 10m, and `zookeeper.session_timeout_ms_max`.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl_longest: Option<Duration>,
     #[command(flatten)]
@@ -261,6 +261,23 @@ struct Done {
 }
 
 impl RestoreArgs {
+    /// A ZooKeeper client may have opened a session with any allowed timeout since the snapshot.
+    fn ttl_longest(&self, saved: &Saved, config: &ServerConfig) -> Duration {
+        let port = config.zookeeper.as_ref();
+        let of_port = Duration::from_millis(port.map_or(0, |port| port.session_timeout_ms_max));
+        match self.ttl_longest {
+            Some(given) => given,
+            None if of_port <= saved.ttl_longest() => saved.ttl_longest(),
+            None => {
+                output::note(format!(
+                    "note: `zookeeper.session_timeout_ms_max` sets the wait; restore members that lack that value with --ttl-longest {}ms",
+                    of_port.as_millis()
+                ));
+                of_port
+            }
+        }
+    }
+
     async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
         let (mut saved, _) = read(&self.file)?;
@@ -287,7 +304,7 @@ impl RestoreArgs {
                 config.data_dir.display()
             ));
         }
-        let ttl_longest = self.ttl_longest.unwrap_or_else(|| saved.ttl_longest());
+        let ttl_longest = self.ttl_longest(&saved, &config);
         let lease_longest = saved.lease_ttls().max();
         let revoked = saved.lease_ttls().filter(|it| *it <= ttl_longest).count();
         let audit_items = saved.audit_items();

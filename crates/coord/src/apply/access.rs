@@ -110,7 +110,9 @@ impl State {
         }
         let nobody = Principal::new(ANONYMOUS).expect("the name is well formed");
         let strangers = self.sessions.iter().filter(|session| {
-            session.principal != nobody && self.auth.user(session.principal.as_str()).is_none()
+            session.principal != nobody
+                && self.lease_or_node_session(session.key.id).is_some()
+                && self.auth.user(session.principal.as_str()).is_none()
         });
         for id in strangers.map(|session| session.key.id).collect::<Vec<_>>() {
             self.sessions.set_session_user(id, &nobody);
@@ -200,6 +202,8 @@ impl State {
     ) -> Outcome {
         let name = Name::Agent(offer.node.clone());
         self.roles().check_owner(&name, caller)?;
+        let session = offer.session.id;
+        (self.lease_or_node_session(session)).ok_or(Rejection::UnknownSession { session })?;
         let was_failing = self.group_reader().is_failing(offer.node);
         if self.operation_writer().take_offer(cx, offer)? {
             self.claim_name(name, caller);

@@ -9,12 +9,15 @@ use crate::audit::RecordStore;
 use crate::event::Event;
 use crate::tree::{AUDIT_PREFIX, Author, ChangeKind, TreeChange, TreeStore};
 
-/// The changes of the paths that are recorded. Their subject is a key with [`AUDIT_PREFIX`].
+/// The changes that are recorded. For prefixes and queries, a znode is the key that consists of
+/// [`AUDIT_PREFIX`] and its path.
 pub(super) fn recorded(record: &RecordStore, tree: &TreeStore, events: &[Event]) -> Vec<Change> {
     let is_marked = |path: &str| {
-        let prefixes = record.prefixes.iter();
-        let mut paths = prefixes.filter_map(|prefix| prefix.strip_prefix(AUDIT_PREFIX));
-        paths.any(|prefix| path.starts_with(prefix))
+        let covers = |prefix: &str| match prefix.strip_prefix(AUDIT_PREFIX) {
+            Some(rest) => path.starts_with(rest),
+            None => AUDIT_PREFIX.starts_with(prefix),
+        };
+        record.prefixes.iter().any(|prefix| covers(prefix))
     };
     let changes = events.iter().filter_map(|event| match event {
         Event::TreeChanged(change) if is_marked(&change.path) => Some(Change::Ordered {

@@ -98,6 +98,11 @@ impl SessionStore {
         }
     }
 
+    /// Skips the ids that a lost history may have used.
+    pub(crate) fn raise_ids(&mut self, by: u64) {
+        self.last.0 += by;
+    }
+
     /// Ends revoked sessions, and those whose owners may believe in tenures.
     pub(crate) fn end_bound_sessions(&mut self, kv: &mut KvStore) {
         let over = (self.iter()).filter(|session| session.node.is_some() || session.revoked);

@@ -42,8 +42,9 @@ impl State {
         self.kv.write_own(RECOVERED_KEYS_PREFIX, vec![change]);
     }
 
-    /// Raises revisions, change numbers and the zxid by one epoch. To skip epochs, call this before
-    /// [`restored`](Self::restored): repeating that would forget the TTLs of the ended sessions.
+    /// Raises revisions, change numbers, the zxid and session ids by one epoch. To skip epochs, call
+    /// this before [`restored`](Self::restored): repeating that would forget the TTLs of the ended
+    /// sessions.
     pub fn skip_epoch(&mut self) {
         self.revision = Revision(self.revision.0 + RESTORE_RAISE);
         self.kv.raise(RESTORE_RAISE);
@@ -53,6 +54,8 @@ impl State {
         }
         if self.has(Rule::Tree) {
             Arc::make_mut(&mut self.tree).raise(RESTORE_RAISE);
+            // ZooKeeper's recipes know a new session, and the owner of a lock, by the id alone.
+            self.sessions.raise_ids(RESTORE_RAISE);
         }
     }
 

@@ -155,11 +155,3 @@ pub(super) fn resolve(sent: &[Acl], identities: &[Id]) -> Result<Vec<Acl>, Error
         false => Ok(acl),
     }
 }
-
-/// Reuses a neighbour's list if it is equal, as most are.
-pub(super) fn share(acl: Vec<Acl>, neighbour: &Arc<[Acl]>) -> Arc<[Acl]> {
-    match acl == **neighbour {
-        true => Arc::clone(neighbour),
-        false => acl.into(),
-    }
-}

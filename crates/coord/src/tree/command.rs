@@ -192,7 +192,12 @@ impl TreeWriter<'_> {
                 session,
                 generation,
                 address,
-            } => self.resume(cx, *session, *generation, address),
+            } => {
+                let attached = self.resume(cx, *session, *generation, address)?;
+                // Who has the password owns the session, and may close it.
+                (self.sessions).set_session_user(session.id, &envelope.principal);
+                Ok(attached)
+            }
             TreeCommand::Write {
                 identities,
                 is_full,

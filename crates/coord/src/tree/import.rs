@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::kv::Blob;
 use crate::reply::{Outcome, Rejection, done, excerpt};
 use crate::tree::data::Data;
-use crate::tree::znode::data_bytes;
+use crate::tree::znode::{Attributes, Lifetime, data_bytes};
 use crate::tree::{
     Acl, BUILT_IN_PATHS, ErrorCode, Path, Stat, TreeStore, Znode, Zxid, acl, is_valid_path, key,
     parent_of,
@@ -66,6 +66,10 @@ impl TreeStore {
         let parent = self.get(parent_path).ok_or(ErrorCode::NoNode)?;
         // Only validates. The list stays as it is, even with an entry twice.
         acl::resolve(&imported.acl, &[])?;
+        let attributes = Attributes {
+            acl: imported.acl.as_slice().into(),
+            lifetime: Lifetime::Persistent,
+        };
         let mut znode = Znode {
             data: Data::of(imported.data.as_ref()),
             mzxid: stat.mzxid,
@@ -74,11 +78,7 @@ impl TreeStore {
             version: stat.version,
             aversion: stat.aversion,
             children_created: stat.children_created(),
-            ..Znode::new(
-                acl::share(imported.acl.clone(), &parent.acl),
-                stat.czxid,
-                stat.ctime_ms,
-            )
+            ..Znode::new(attributes.shared_with(parent), stat.czxid, stat.ctime_ms)
         };
         if BUILT_IN_PATHS.contains(&&**path) {
             znode.children = self.remove(&key(path)).children;

@@ -42,9 +42,7 @@ fn read_znodes<'de, D: Deserializer<'de>>(from: D) -> Result<Loading, D::Error> 
             if key <= *last_key {
                 return;
             }
-            if last.acl == znode.acl {
-                znode.acl = Arc::clone(&last.acl);
-            }
+            znode.attributes = Arc::unwrap_or_clone(znode.attributes).shared_with(last);
         }
         tree.insert(key, znode);
     })
@@ -68,7 +66,7 @@ impl TreeStore {
         if let Some(session) = self.sessions().find(|session| !has_session(*session)) {
             return Err(format!("the client of session {session} outlived it"));
         }
-        let is_permanent = |znode: &Znode| znode.lifetime == super::Lifetime::Persistent;
+        let is_permanent = |znode: &Znode| znode.lifetime() == super::Lifetime::Persistent;
         ensure(
             (BUILT_IN_PATHS.iter()).all(|path| self.get(path).is_some_and(is_permanent)),
             || "a built-in znode is missing".into(),

@@ -13,6 +13,7 @@ struct World {
     now: ClusterTime,
     events: Vec<Event>,
     is_full: bool,
+    user: &'static str,
 }
 
 fn create(path: &str, mode: i32) -> Write {
@@ -39,6 +40,7 @@ impl World {
             now: ClusterTime(1),
             events: Vec::new(),
             is_full: false,
+            user: "app",
         };
         let level = FEATURE_LEVEL_MAX;
         world.run(Command::RaiseFeatureLevel { level }).unwrap();
@@ -48,7 +50,7 @@ impl World {
     /// Also checks that the state survives a snapshot.
     fn apply(&mut self, request: RequestKey, command: Command) -> Outcome {
         let envelope = Envelope {
-            principal: Principal::new("app").unwrap(),
+            principal: Principal::new(self.user).unwrap(),
             request,
             trace: TraceId::default(),
             wall: WallTime(1_000),
@@ -335,7 +337,52 @@ fn restore_raises_the_zxid_and_keeps_ephemerals_until_their_sessions_expire() {
         Err(Rejection::TreeRestored { .. })
     ));
     world.advance(100);
-    world.open();
+    assert!(
+        world.open().id.0 > 1 << 40,
+        "lost sessions had the next ids"
+    );
+}
+
+#[test]
+fn whoever_resumes_a_session_owns_it_and_no_agent_can_use_it() {
+    let mut world = World::new();
+    let session = world.open();
+    world.user = "renamed";
+    let resume = TreeCommand::Resume {
+        session,
+        generation: 0,
+        address: "host:2".into(),
+    };
+    world.run(Command::Tree(resume)).unwrap();
+    let owner = &world.state.session(session.id).unwrap().principal;
+    assert_eq!(owner.as_str(), "renamed");
+    let offer = world.run(Command::OfferSteps {
+        session,
+        node: quorate_types::NodeName::new("n1").unwrap(),
+        labels: Default::default(),
+        commands: Default::default(),
+    });
+    assert!(matches!(offer, Err(Rejection::UnknownSession { .. })));
+}
+
+#[test]
+fn siblings_share_their_attributes_also_after_a_snapshot() {
+    let mut world = World::new();
+    let session = world.open();
+    let txn = [
+        create("/a", 0),
+        create("/b", 0),
+        create("/c", Create::EPHEMERAL),
+    ];
+    world.write(session, &txn).unwrap();
+    let stored = postcard::to_allocvec(world.state.tree()).unwrap();
+    for tree in [world.state.tree(), &postcard::from_bytes(&stored).unwrap()] {
+        let [a, b, c] = ["/a", "/b", "/c"].map(|path| tree.get(path).unwrap());
+        assert!(Arc::ptr_eq(&a.attributes, &b.attributes));
+        assert!(Arc::ptr_eq(a.acl(), c.acl()) && c.owner().is_some());
+    }
+    // With its reference counts, this fills one of the allocator's size classes.
+    assert_eq!(size_of::<Znode>(), 80);
 }
 
 #[test]
@@ -421,6 +468,31 @@ fn audit_log_records_the_chosen_paths_under_their_writer() {
     world.run(Command::CloseSession { session }).unwrap();
     let ended = format!(r#"quorate: znode "/hbase/master" is deleted: session {id} has ended"#);
     assert_eq!(world.recorded(), [ended]);
+}
+
+#[test]
+fn a_prefix_covers_the_znodes_whose_names_as_keys_begin_with_it() {
+    for (prefix, is_covered) in [
+        ("", true),
+        ("zoo", true),
+        ("zookeeper:", true),
+        ("zookeeper:/a", true),
+        ("zookeeper:/b", false),
+        ("zookeeper/", false),
+        ("/a", false),
+    ] {
+        let mut world = World::new();
+        let (prefix, is_on) = (prefix.to_owned(), true);
+        for change in [
+            AccessChange::Record { is_on },
+            AccessChange::RecordKeys { prefix, is_on },
+        ] {
+            world.run(Command::Access { change }).unwrap();
+        }
+        let session = world.open();
+        world.write(session, &[create("/a", 0)]).unwrap();
+        assert_eq!(world.recorded().len(), usize::from(is_covered));
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::kv::Blob;
 use crate::tree::acl::{self, Acl, Id, Perms};
 use crate::tree::data::Data;
 use crate::tree::path::{self, Path, is_valid_path, parent_of};
-use crate::tree::znode::{Lifetime, Stat, Znode, Zxid, data_bytes};
+use crate::tree::znode::{Attributes, Lifetime, Stat, Znode, Zxid, data_bytes};
 use crate::tree::{BUILT_IN_PATHS, TreeStore, key};
 
 /// ZooKeeper keeps a TTL in 40 bits.
@@ -282,7 +282,7 @@ impl Caller<'_> {
     }
 
     fn check_right(&self, znode: &Znode, wanted: Perms) -> Result<(), ErrorCode> {
-        let is_allowed = acl::allows(&znode.acl, wanted, self.identities);
+        let is_allowed = acl::allows(znode.acl(), wanted, self.identities);
         require(is_allowed, ErrorCode::NoAuth)
     }
 
@@ -392,11 +392,12 @@ impl TreeStore {
         caller.check_room(true)?;
 
         let zxid = self.zxid.next();
-        let acl = acl::share(acl, &previous.acl);
+        let acl = acl.into();
+        let attributes = Attributes { acl, lifetime }.shared_with(previous);
+        let acl = Arc::clone(&attributes.acl);
         let znode = Znode {
             data: Data::of(create.data.as_ref()),
-            lifetime,
-            ..Znode::new(Arc::clone(&acl), zxid, caller.wall_ms)
+            ..Znode::new(attributes, zxid, caller.wall_ms)
         };
         let stat = create.wants_stat.then(|| znode.stat());
         self.insert(own_key, znode);
@@ -411,7 +412,7 @@ impl TreeStore {
             by: caller.author(),
             path: Arc::clone(&path),
             acl,
-            parent_acl: Some(Arc::clone(&parent.acl)),
+            parent_acl: Some(Arc::clone(parent.acl())),
         }));
         Ok(Written::Created(path, stat))
     }
@@ -424,8 +425,9 @@ impl TreeStore {
         let parent = self.edit(&key(parent_path), |parent| {
             parent.children -= 1;
             parent.pzxid = zxid;
-            if let Lifetime::Container { child_deleted_at } = &mut parent.lifetime {
-                *child_deleted_at = Some(now);
+            if let Lifetime::Container { .. } = parent.lifetime() {
+                let child_deleted_at = Some(now);
+                parent.set_lifetime(Lifetime::Container { child_deleted_at });
             }
         });
         events.push(Event::TreeChanged(TreeChange {
@@ -433,8 +435,8 @@ impl TreeStore {
             kind: ChangeKind::Deleted,
             by,
             path,
-            acl: Arc::clone(&znode.acl),
-            parent_acl: Some(Arc::clone(&parent.acl)),
+            acl: Arc::clone(znode.acl()),
+            parent_acl: Some(Arc::clone(parent.acl())),
         }));
     }
 
@@ -455,8 +457,9 @@ impl TreeStore {
             znode.data = Data::of(data);
             znode.version = znode.version.wrapping_add(1);
             (znode.mzxid, znode.mtime_ms) = (zxid, caller.wall_ms);
-            if let Lifetime::Ttl { written_at, .. } = &mut znode.lifetime {
-                *written_at = caller.now;
+            if let Lifetime::Ttl { ttl_ms, .. } = znode.lifetime() {
+                let written_at = caller.now;
+                znode.set_lifetime(Lifetime::Ttl { ttl_ms, written_at });
             }
         });
         events.push(changed(caller, zxid, ChangeKind::DataSet, path, znode));
@@ -474,11 +477,12 @@ impl TreeStore {
         let acl = acl::resolve(acl, caller.identities)?;
         let znode = self.find(path)?;
         caller.check_right(znode, Perms::ADMIN)?;
-        caller.check_room(acl::size_bytes(&acl) > acl::size_bytes(&znode.acl))?;
+        caller.check_room(acl::size_bytes(&acl) > acl::size_bytes(znode.acl()))?;
         check_version(znode.aversion, version)?;
         let zxid = self.zxid.next();
         let znode = self.edit(&key(path), |znode| {
-            znode.acl = acl::share(acl, &znode.acl);
+            let (acl, lifetime) = (acl.into(), znode.lifetime());
+            znode.attributes = Attributes { acl, lifetime }.shared_with(znode);
             znode.aversion = znode.aversion.wrapping_add(1);
         });
         events.push(changed(caller, zxid, ChangeKind::AclSet, path, znode));
@@ -519,7 +523,7 @@ fn changed(caller: Caller<'_>, zxid: Zxid, kind: ChangeKind, path: &Path, znode:
         kind,
         by: caller.author(),
         path: Arc::clone(path),
-        acl: Arc::clone(&znode.acl),
+        acl: Arc::clone(znode.acl()),
         parent_acl: None,
     })
 }

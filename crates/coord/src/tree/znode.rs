@@ -46,14 +46,32 @@ pub enum Lifetime {
     },
 }
 
+/// What most znodes have in common with their neighbours, and so store only once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Attributes {
+    /// Never empty.
+    pub(super) acl: Arc<[Acl]>,
+    pub(super) lifetime: Lifetime,
+}
+
+impl Attributes {
+    /// Reuses all of a neighbour's, or at least its ACL, where they are equal.
+    pub(super) fn shared_with(mut self, neighbour: &Znode) -> Arc<Self> {
+        if self.acl == *neighbour.acl() {
+            if self.lifetime == neighbour.lifetime() {
+                return Arc::clone(&neighbour.attributes);
+            }
+            self.acl = Arc::clone(neighbour.acl());
+        }
+        Arc::new(self)
+    }
+}
+
 /// A node of the tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Znode {
     pub(super) data: Data,
-    /// Never empty.
-    pub acl: Arc<[Acl]>,
-    /// What deletes it.
-    pub lifetime: Lifetime,
+    pub(super) attributes: Arc<Attributes>,
     pub(super) czxid: Zxid,
     pub(super) mzxid: Zxid,
     pub(super) pzxid: Zxid,
@@ -103,11 +121,10 @@ impl Stat {
 }
 
 impl Znode {
-    pub(super) fn new(acl: Arc<[Acl]>, zxid: Zxid, wall_ms: i64) -> Self {
+    pub(super) fn new(attributes: Arc<Attributes>, zxid: Zxid, wall_ms: i64) -> Self {
         Self {
             data: Data::of(None),
-            acl,
-            lifetime: Lifetime::Persistent,
+            attributes,
             czxid: zxid,
             mzxid: zxid,
             pzxid: zxid,
@@ -122,11 +139,15 @@ impl Znode {
 
     pub(super) fn built_in(children: u32, is_config: bool) -> Self {
         let perms = if is_config { Perms::READ } else { Perms::ALL };
+        let attributes = Attributes {
+            acl: [Acl::anyone(perms)].into(),
+            lifetime: Lifetime::Persistent,
+        };
         Self {
             data: Data::of(Some(&Blob::default())),
             aversion: -i32::from(is_config),
             children,
-            ..Self::new([Acl::anyone(perms)].into(), Zxid(0), 0)
+            ..Self::new(attributes.into(), Zxid(0), 0)
         }
     }
 
@@ -140,6 +161,22 @@ impl Znode {
     #[must_use]
     pub fn to_blob(&self) -> Option<Blob> {
         self.data.to_blob()
+    }
+
+    /// Its ACL, which is never empty.
+    #[must_use]
+    pub fn acl(&self) -> &Arc<[Acl]> {
+        &self.attributes.acl
+    }
+
+    /// What deletes it.
+    #[must_use]
+    pub fn lifetime(&self) -> Lifetime {
+        self.attributes.lifetime
+    }
+
+    pub(super) fn set_lifetime(&mut self, lifetime: Lifetime) {
+        Arc::make_mut(&mut self.attributes).lifetime = lifetime;
     }
 
     /// Its metadata.
@@ -165,7 +202,7 @@ impl Znode {
     /// The session that it ends with.
     #[must_use]
     pub fn owner(&self) -> Option<SessionId> {
-        match self.lifetime {
+        match self.lifetime() {
             Lifetime::Ephemeral(owner) => Some(owner),
             _ => None,
         }
@@ -173,7 +210,7 @@ impl Znode {
 
     /// When it is deleted, unless it changes before.
     pub(super) fn expiry(&self) -> Option<ClusterTime> {
-        match self.lifetime {
+        match self.lifetime() {
             _ if self.children > 0 => None,
             Lifetime::Persistent | Lifetime::Ephemeral(_) => None,
             Lifetime::Container { child_deleted_at } => {
@@ -186,7 +223,7 @@ impl Znode {
     pub(super) fn size_bytes(&self, key: &[u8]) -> u64 {
         let data = self.data.len();
         let is_built_in = self.czxid == Zxid(0);
-        let rest = OVERHEAD_BYTES + key.len() + acl::size_bytes(&self.acl);
+        let rest = OVERHEAD_BYTES + key.len() + acl::size_bytes(self.acl());
         (data + if is_built_in { 0 } else { rest }) as u64
     }
 }

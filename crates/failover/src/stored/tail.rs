@@ -56,10 +56,13 @@ impl Stored {
     /// What a copy would lose by following a tenure, unless that is saved.
     pub(crate) fn unsaved_tail(&self, log: &Log, token: FencingToken) -> Option<Tail> {
         let (copy, own) = (self.copy.as_ref()?, self.exact_position(log));
-        // The order to follow came after this question. What has arrived since is the leader's,
-        // even if no agent has explained its history yet.
-        let has_joined = copy.followed == token || own.is_some_and(|it| it.token >= token);
-        if has_joined || own.is_some_and(|it| it.token == FencingToken::ZERO) {
+        let has_no_tail = match own {
+            Some(own) => own.token >= token || own.token == FencingToken::ZERO,
+            // Its tail was saved before the order to follow. A history that has come since is the
+            // leader's, even if no agent has reported it yet.
+            None => copy.followed == token,
+        };
+        if has_no_tail {
             return None;
         }
         let theirs = self.history(DataPosition { token, offset: 0 });

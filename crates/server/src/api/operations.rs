@@ -440,8 +440,9 @@ impl ApiState {
         request: &TakeSteps,
     ) -> Result<Arc<Version>, ApiError> {
         let session = request.session;
-        let is_live =
-            |it: &Version| (it.state.session(session.id)).is_some_and(|it| it.key == session);
+        let is_live = |it: &Version| {
+            (it.state.lease_or_node_session(session.id)).is_some_and(|it| it.key == session)
+        };
         // An agent relies on "no news" too, so a server that lags or is cut off must not say it.
         let is_current = async {
             self.await_leader(caller).await?;

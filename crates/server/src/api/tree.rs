@@ -28,7 +28,7 @@ fn exported(path: String, znode: &tree::Znode) -> Znode {
     Znode::new(
         path,
         znode.data().map(<[u8]>::to_vec),
-        znode.acl.iter().map(entry).collect(),
+        znode.acl().iter().map(entry).collect(),
         stat.czxid.0,
         stat.mzxid.0,
         stat.pzxid.0,

@@ -77,8 +77,9 @@ fn of_zookeeper(api: &super::ApiState) -> Vec<Warning> {
         }),
         crate::zookeeper::is_full(api, state)
             .then(|| Warning::new("zookeeper_full", full.to_owned())),
-        port.recent_refusal().map(|why| {
-            let message = format!("it has turned away a ZooKeeper client at {why}");
+        port.recent_refusal().map(|(age, why)| {
+            let age = age.as_secs();
+            let message = format!("{age} s ago it turned away a ZooKeeper client at {why}");
             Warning::new("zookeeper_refused", message)
         }),
     ];

@@ -219,9 +219,12 @@ impl Saved {
         self.state.record().tree().size()
     }
 
-    /// The TTLs of the sessions without a node. Any of them may have taken a lock since.
+    /// The TTLs of the leases. Any of them may have taken a lock since.
     pub fn lease_ttls(&self) -> impl Iterator<Item = Duration> {
-        let leases = self.state.sessions().iter().filter(|it| it.node.is_none());
+        let is_lease = |session: &&quorate_coord::Session| {
+            session.node.is_none() && self.state.lease_or_node_session(session.key.id).is_some()
+        };
+        let leases = self.state.sessions().iter().filter(is_lease);
         leases.map(|it| Duration::from_millis(it.ttl_ms))
     }
 

@@ -1,6 +1,6 @@
-//! A client with the timing of ZooKeeper's Java client. It pipelines writes and reads of its own
-//! znode, watches two shared ones, and competes for a lock as Curator does: it holds the lock only
-//! while it is connected.
+//! A client with the timing of ZooKeeper's Java client, or of kazoo. It pipelines writes and reads
+//! of its own znode, watches two shared ones, and competes for a lock as Curator does: it holds the
+//! lock only while it is connected.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -22,6 +22,9 @@ use crate::stores::Counts;
 const LOCK: &str = "/lock";
 const ONE_SHOT: &str = "/once";
 const PERSISTENT: &str = "/always";
+/// After sending nothing for this long, kazoo pings; or it gives up, if its last ping has no reply.
+/// It subtracts a random time, and this is the worst case.
+const KAZOO_IDLE_MS: u64 = TIMEOUT_MS / 3 - 400;
 
 /// What a request is for.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +53,7 @@ struct Socket {
     opened_ms: u64,
     sent_ms: u64,
     heard_ms: u64,
+    awaits_pong: bool,
     awaited: VecDeque<(i32, Request, Purpose)>,
 }
 
@@ -67,6 +71,7 @@ pub(super) struct Client {
     traces: bool,
     /// It acts in one of so many ticks.
     idleness: u32,
+    is_kazoo: bool,
     hello: Hello,
     socket: Option<Socket>,
     server: usize,
@@ -99,6 +104,7 @@ impl Client {
         Self {
             name,
             idleness: [8, 40, 400][random.usize(..3)],
+            is_kazoo: random.bool(),
             random,
             traces,
             hello: Hello::new(TIMEOUT_MS as i32),
@@ -170,6 +176,13 @@ impl Client {
             Some(socket) if now_ms >= socket.heard_ms + TIMEOUT_MS * 2 / 3 => {
                 self.lose(now_ms, port, "a client heard nothing")?;
             }
+            Some(socket) if self.is_kazoo && socket.awaits_pong && self.is_idle(now_ms) => {
+                // Only the clients of the other servers are promised to stay.
+                match port.paused_ms >= socket.sent_ms {
+                    true => self.disconnect(now_ms),
+                    false => self.lose(now_ms, port, "kazoo's ping had no reply")?,
+                }
+            }
             Some(socket) if socket.is_welcome => {
                 self.act(now_ms, is_faulty, counts);
                 if is_faulty {
@@ -179,6 +192,16 @@ impl Client {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Whether a ping is due.
+    fn is_idle(&self, now_ms: u64) -> bool {
+        let idle_ms = if self.is_kazoo {
+            KAZOO_IDLE_MS
+        } else {
+            TIMEOUT_MS / 3
+        };
+        (self.socket.as_ref()).is_some_and(|socket| now_ms >= socket.sent_ms + idle_ms)
     }
 
     fn trace(&self, now_ms: u64, what: &dyn std::fmt::Debug) {
@@ -203,6 +226,7 @@ impl Client {
             opened_ms: now_ms,
             sent_ms: now_ms,
             heard_ms: now_ms,
+            awaits_pong: false,
             awaited: VecDeque::new(),
         });
     }
@@ -265,6 +289,7 @@ impl Client {
         let (socket, mut bytes) = (self.socket.as_mut().expect("it is connected"), Vec::new());
         if request == Request::Ping {
             request.encode(XID_PING, &mut bytes);
+            socket.awaits_pong = true;
         } else {
             self.last_xid += 1;
             request.encode(self.last_xid, &mut bytes);
@@ -283,7 +308,7 @@ impl Client {
         if matches!(socket.awaited.back(), Some((_, Request::Close, _))) {
             return;
         }
-        if now_ms >= socket.sent_ms + TIMEOUT_MS / 3 {
+        if self.is_idle(now_ms) {
             self.send(now_ms, Request::Ping, Purpose::Other);
         }
         let idleness = if is_faulty { self.idleness } else { 20 };
@@ -366,6 +391,7 @@ impl Client {
         {
             count(counts, "connections that outlived a leader");
         }
+        socket.awaits_pong &= incoming != Incoming::Pong;
         let purpose = matches!(incoming, Incoming::Reply(..)).then(|| socket.awaited.pop_front());
         self.trace(now_ms, &incoming);
         match (incoming, purpose.flatten()) {

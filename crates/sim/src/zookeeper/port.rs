@@ -42,6 +42,8 @@ pub(super) struct Port {
     out_of_touch: VecDeque<u64>,
     /// When it last started, or loaded a snapshot.
     pub(super) reset_ms: u64,
+    /// The last tick in which it was paused.
+    pub(super) paused_ms: u64,
 }
 
 fn user() -> Principal {
@@ -60,6 +62,7 @@ impl Port {
             last_connection: 0,
             out_of_touch: VecDeque::new(),
             reset_ms: 0,
+            paused_ms: 0,
         }
     }
 
@@ -117,6 +120,7 @@ impl Port {
             return refused.for_each(|link| link.borrow_mut().to_client.close(now_ms));
         }
         let Some(now) = cluster.time_at(self.server) else {
+            self.paused_ms = now_ms;
             return;
         };
         for link in std::mem::take(&mut self.accepted) {

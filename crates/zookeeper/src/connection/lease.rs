@@ -62,7 +62,7 @@ impl Lease {
             Response::KeptAlive { seq, .. } => {
                 self.confirmed = self.confirmed.max(Some(Time(*seq)));
                 self.waits_since = None;
-                self.pause_until = Time(*seq) + self.timeout / 8;
+                self.pause_until = Time::ZERO;
             }
             Response::SessionGone { .. } => self.is_gone = true,
             _ if self.waits_since.is_some() => {
@@ -77,6 +77,19 @@ impl Lease {
             _ if self.is_gone => Err(Closed::SessionEnded),
             Some(since) if now >= since + self.patience() => Err(Closed::Unanswered(None)),
             _ => Ok(()),
+        }
+    }
+
+    /// When a client that was heard needs its next keep-alive.
+    ///
+    /// The last one follows a tenth of the timeout after the client fell silent. It covers the next
+    /// ping, which kazoo does not wait for as long as a change of leader may take.
+    fn due_at(&self, heard_at: Time) -> Time {
+        let last_at = heard_at + self.timeout / 10;
+        match self.confirmed {
+            None => Time::ZERO,
+            Some(sent_at) if sent_at < last_at => last_at.min(sent_at + self.timeout / 8),
+            Some(_) => Time::MAX,
         }
     }
 
@@ -97,8 +110,8 @@ impl Lease {
             Ready::Events => now < heard_at + self.patience(),
             Ready::Replies => true,
         };
-        let is_wanted = is_held || self.confirmed.is_none_or(|sent_at| heard_at > sent_at);
-        if is_wanted && now >= self.pause_until {
+        let due_at = if is_held { now } else { self.due_at(heard_at) };
+        if now >= due_at.max(self.pause_until) {
             let (session, seq) = (self.session, now.0);
             out.calls.push(Call::KeepAlive { session, seq });
             self.waits_since.get_or_insert(now);
@@ -106,10 +119,7 @@ impl Lease {
             self.pause_until = now + self.timeout / 16;
         }
         let give_up_at = (self.waits_since).map_or(Time::MAX, |since| since + self.patience());
-        match is_wanted {
-            true => give_up_at.min(self.pause_until),
-            false => give_up_at,
-        }
+        give_up_at.min(due_at.max(self.pause_until))
     }
 }
 
@@ -119,15 +129,16 @@ mod tests {
 
     use super::*;
 
-    /// Whether a client that was last heard at the start is kept alive after some seconds.
-    fn is_renewed(ready: Ready, after_s: u64) -> bool {
+    /// Whether a client that was last heard at the start is kept alive after some seconds. Its last
+    /// keep-alive was sent at `confirmed_s`.
+    fn is_renewed(confirmed_s: u64, ready: Ready, after_s: u64) -> bool {
         let (id, created) = (SessionId(1), Revision(1));
         let (session, start) = (SessionKey { id, created }, Time::ZERO);
-        let mut lease = Lease::new(session, Duration::from_secs(16));
+        let mut lease = Lease::new(session, Duration::from_secs(20));
         let confirmation = Response::KeptAlive {
             session,
-            seq: start.0,
-            ttl_ms: 16_000,
+            seq: (start + Duration::from_secs(confirmed_s)).0,
+            ttl_ms: 20_000,
             directive_seq: DirectiveSeq(0),
         };
         lease.on_response(start, &confirmation);
@@ -138,9 +149,15 @@ mod tests {
 
     #[test]
     fn a_silent_client_is_kept_alive_only_for_what_it_waits_for() {
-        assert!(!is_renewed(Ready::Nothing, 5));
-        assert!(!is_renewed(Ready::Replies, 3), "they may still be sent");
-        assert!(is_renewed(Ready::Replies, 5) && is_renewed(Ready::Replies, 15));
-        assert!(is_renewed(Ready::Events, 5) && !is_renewed(Ready::Events, 7));
+        assert!(!is_renewed(2, Ready::Nothing, 7));
+        assert!(!is_renewed(2, Ready::Replies, 6), "they may still be sent");
+        assert!(is_renewed(2, Ready::Replies, 7) && is_renewed(2, Ready::Replies, 19));
+        assert!(is_renewed(2, Ready::Events, 7) && !is_renewed(2, Ready::Events, 8));
+    }
+
+    #[test]
+    fn one_keep_alive_follows_a_tenth_of_the_timeout_after_the_last_request() {
+        assert!(!is_renewed(0, Ready::Nothing, 1) && is_renewed(0, Ready::Nothing, 2));
+        assert!(!is_renewed(2, Ready::Nothing, 5));
     }
 }

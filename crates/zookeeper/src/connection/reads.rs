@@ -22,7 +22,7 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn may(&self, znode: &Znode, wanted: Perms) -> bool {
-        allows(&znode.acl, wanted, self.identities)
+        allows(znode.acl(), wanted, self.identities)
     }
 
     fn find(&self, path: &str, wanted: Perms) -> Result<&'a Znode, Code> {
@@ -107,8 +107,8 @@ impl<'a> Reader<'a> {
             id: without_hash(&entry.id, ":x"),
         };
         let acl = match self.may(znode, Perms::ADMIN) {
-            true => znode.acl.to_vec(),
-            false => znode.acl.iter().map(masked).collect(),
+            true => znode.acl().to_vec(),
+            false => znode.acl().iter().map(masked).collect(),
         };
         Ok(Reply::Acl(acl, znode.stat()))
     }

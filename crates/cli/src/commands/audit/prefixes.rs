@@ -61,8 +61,15 @@ pub(super) async fn note_gaps(
     current: &[String],
     times: &RangeInclusive<u64>,
 ) -> anyhow::Result<(u64, bool)> {
-    let mut changes = Vec::new();
+    let (mut changes, mut import) = (Vec::new(), None);
+    let is_znode = key.starts_with(AUDIT_PREFIX.as_bytes());
     let keep = |line: Line| {
+        if matches!(line.facts.change, Some(Message::ImportZnodes { .. })) {
+            if is_znode && line.at_ms <= *times.end() {
+                import = Some(line);
+            }
+            return Ok(());
+        }
         let setting = setting_of(&line, key);
         if setting.is_some() || turns_log(&line) == Some(false) {
             changes.push(Switch { line, setting });
@@ -102,6 +109,15 @@ pub(super) async fn note_gaps(
                     line.text()
                 ));
             }
+        }
+    }
+    if let Some(line) = import {
+        since = since.max(line.number);
+        if line.at_ms >= *times.start() {
+            output::note(format!(
+                "note: an import may have changed the znode, without an item for it: {}",
+                line.text()
+            ));
         }
     }
     if recorded.is_empty() {

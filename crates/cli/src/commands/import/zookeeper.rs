@@ -8,7 +8,7 @@ mod source;
 use std::path::PathBuf;
 
 use quorate_client::Client;
-use quorate_client::api::{MESSAGE_BYTES_MAX, Znode, ZnodePage};
+use quorate_client::api::{MESSAGE_BYTES_MAX, TreeSession, Znode, ZnodePage};
 use serde::Serialize;
 
 use self::source::{Source, Tree};
@@ -113,11 +113,13 @@ impl ZooKeeperArgs {
         }
         let (client, source) = (context.client()?, Source::new(self)?);
         let present = list_all(&client).await?;
+        refuse_own_port(&client, &source).await?;
         let replaced = self.check_destination(&present)?;
         let tree = source.read().await?;
         let bytes = check_sizes(&tree.znodes, present.room_bytes)?;
-        if replaced > 0 && !present.is_incomplete {
-            check_replacement(&present, &tree, replaced)?;
+        if replaced > 0 && !present.is_incomplete && tree.znodes.len() == 1 {
+            let message = format!("the ensemble is empty, and would replace {replaced} znodes");
+            return Err(Failure::usage(message).with_hint("check --from").into());
         }
         if !self.dry_run {
             refuse_sessions(&tree)?;
@@ -160,7 +162,13 @@ impl ZooKeeperArgs {
     /// Returns how many znodes the import deletes.
     fn check_destination(&self, present: &ZnodePage) -> Result<usize, Failure> {
         if !present.clients.is_empty() {
-            return Err(in_use(present));
+            if !self.dry_run {
+                return Err(in_use(present));
+            }
+            let clients = present.clients.join(", ");
+            output::note(format!(
+                "note: these clients of Quorate must stop before the import: {clients}"
+            ));
         }
         let paths = present.znodes.iter().map(|znode| &znode.path);
         let paths = Vec::from_iter(paths.filter(|path| *path != "/" && !is_own_path(path)));
@@ -175,19 +183,18 @@ impl ZooKeeperArgs {
     }
 }
 
-/// Refuses to replace the tree by an empty or an identical one: `--from` is probably wrong.
-fn check_replacement(present: &ZnodePage, tree: &Tree, replaced: usize) -> Result<(), Failure> {
-    if tree.znodes.len() == 1 {
-        let message = format!("the ensemble is empty, and would replace {replaced} znodes");
-        return Err(Failure::usage(message).with_hint("check --from"));
+/// Refuses a source that is the destination: the import would delete it, and close its port.
+async fn refuse_own_port(client: &Client, source: &Source) -> anyhow::Result<()> {
+    let before = client.list_tree_sessions().await?;
+    let (id, after) = source.while_connected(client.list_tree_sessions()).await?;
+    let has_it = |sessions: &[TreeSession]| sessions.iter().any(|session| session.id == id);
+    if has_it(&after?) && !has_it(&before) {
+        let failure = Failure::usage("--from names a ZooKeeper port of this Quorate cluster");
+        return Err(failure
+            .with_hint("name the ensemble to copy; nothing was written")
+            .into());
     }
-    match first_difference(&present.znodes, &tree.znodes) {
-        Some(_) => Ok(()),
-        None => Err(
-            Failure::new(Code::Conflict, "Quorate already has this very tree")
-                .with_hint("it was imported before, or --from names Quorate's own port"),
-        ),
-    }
+    Ok(())
 }
 
 async fn abandon(context: &Context) -> anyhow::Result<u8> {

@@ -4,12 +4,30 @@ use std::time::Duration;
 
 use quorate_kit::free_ports;
 use quorate_zookeeper::tree::Create;
-use quorate_zookeeper::wire::{Code, Hello};
+use quorate_zookeeper::wire::{Code, Hello, Request};
 use quorate_zookeeper::{Client, ClientError};
 
 use super::{Servers, create, data_of, delete, log_in, ok, protected};
 use crate::support::access::{commands_by_users, fed};
-use crate::support::{quorate, run};
+use crate::support::audit::recorded;
+use crate::support::{Cluster, Said, quorate, run};
+
+fn restore(file: &str, into: &Cluster, flags: &[&str]) -> Said {
+    let server = into.server_command(0);
+    let words = Vec::from_iter(server.get_args().skip(1).map(|word| word.to_str().unwrap()));
+    let kept = [
+        "--name",
+        "--data-dir",
+        "--initial-cluster",
+        "--cluster-token",
+    ];
+    let options = words.windows(2).filter(|pair| kept.contains(&pair[0]));
+    let mut command = quorate();
+    run(command
+        .args(["snapshot", "restore", file])
+        .args(flags)
+        .args(options.flatten()))
+}
 
 #[test]
 fn an_import_is_refused_if_it_would_need_approvals() {
@@ -70,7 +88,6 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     ok(&mut app, &delete("/live"));
     assert!(import(&[]).ok().contains("verified 301 znodes"));
     import(&[]).fails(4, "already has znodes");
-    import(&["--replace"]).fails(4, "already has this very tree");
     ok(&mut app, &create("/later", b"", Create::PERSISTENT));
     import(&["--replace"]).ok();
 
@@ -84,9 +101,43 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     assert_eq!(data_of(&mut moved, "/queue"), data_of(&mut app, "/queue"));
     assert_eq!(ok(&mut moved, &item), ok(&mut app, &item));
     import(&["--replace"]).fails(4, "clients use Quorate: session");
+    let dry_run = import(&["--replace", "--dry-run"]);
+    assert!(
+        dry_run.code == 0 && dry_run.err.contains("must stop before"),
+        "{dry_run:?}"
+    );
     let out = target.cluster.directory().join("out").display().to_string();
     let export = target.cluster.run(&["export", "zookeeper", "--out", &out]);
     export.fails(4, "clients use Quorate: session");
+}
+
+#[test]
+fn an_import_from_the_clusters_own_port_is_refused_before_it_writes() {
+    let servers = Servers::start(1, &[]);
+    let from = servers.ports[0].address();
+    for flags in [&[][..], &["--dry-run"], &["--replace"]] {
+        let words = [&["import", "zookeeper", "--from", &from], flags].concat();
+        (servers.cluster.run(&words)).fails(2, "port of this Quorate cluster");
+        ok(&mut servers.open(0), &create("/n", b"", Create::SEQUENTIAL));
+    }
+}
+
+#[test]
+fn the_audit_log_does_not_answer_for_a_znode_across_an_import() {
+    let (source, target) = (Servers::start(1, &[]), Servers::start(1, &[]));
+    let cluster = &target.cluster;
+    recorded(cluster);
+    cluster.run(&["audit", "record-keys", "zookeeper:/"]).ok();
+    for (servers, path) in [(&source, "/new"), (&target, "/gone")] {
+        let mut session = servers.open(0);
+        ok(&mut session, &create(path, b"", Create::PERSISTENT));
+        ok(&mut session, &Request::Close);
+    }
+    let last_change = || cluster.run(&["audit", "key", "zookeeper:/gone", "--at", "0s"]);
+    assert!(last_change().ok().contains("create znode"));
+    let from = source.ports[0].address();
+    (cluster.run(&["import", "zookeeper", "--replace", "--from", &from])).ok();
+    last_change().fails(3, "an import may have changed the znode");
 }
 
 #[tokio::test]
@@ -98,6 +149,8 @@ async fn a_failed_import_can_be_abandoned() {
     client.import_znodes(true, 0, &[]).await.unwrap();
     assert!(Client::connect(servers.socket(0), &Hello::new(40_000)).is_err());
     abandon().ok();
+    let status = servers.cluster.run(&["status"]).ok();
+    assert!(!status.contains("import"), "{status}");
     ok(&mut servers.open(0), &create("/a", b"", Create::PERSISTENT));
 }
 
@@ -109,6 +162,19 @@ fn a_recovery_counts_the_timeouts_of_the_sessions_that_it_drops() {
     let recover = ["recover", "--stop-before", "2", "--data-dir"];
     let preview = run(quorate().args(recover).arg(servers.cluster.data_dir(0))).ok();
     assert!(preview.contains("at least 300000 ms"), "{preview}");
+}
+
+#[test]
+fn a_restore_waits_for_the_longest_timeout_that_the_port_allows() {
+    let old = Servers::start(1, &[]);
+    old.open(0);
+    let file = old.cluster.directory().join("backup").display().to_string();
+    old.cluster.run(&["snapshot", "save", &file]).ok();
+    let listen = format!("--zookeeper-listen={}", old.ports[0].address());
+    let port = [&listen, "--zookeeper-session-timeout-ms-max=180000"];
+    let said = restore(&file, &old.cluster.moved(), &port);
+    assert!(!said.err.contains("lease"), "{said:?}");
+    assert!(said.ok().contains("nobody leads for 181."));
 }
 
 #[test]
@@ -125,20 +191,7 @@ fn a_restore_keeps_the_tree_and_ends_its_sessions() {
         cluster: old.cluster.moved(),
         ports: free_ports(1).unwrap(),
     };
-    let server = new.cluster.server_command(0);
-    let options = server.get_args().skip(1);
-    let kept = [
-        "--name",
-        "--data-dir",
-        "--initial-cluster",
-        "--cluster-token",
-    ];
-    let options = Vec::from_iter(options.map(|word| word.to_str().unwrap()));
-    let options = options.windows(2).filter(|pair| kept.contains(&pair[0]));
-    run(quorate()
-        .args(["snapshot", "restore", &file, "--ttl-longest", "1s"])
-        .args(options.flatten()))
-    .ok();
+    restore(&file, &new.cluster, &["--ttl-longest", "1s"]).ok();
     let began = std::time::Instant::now();
     new.start_server(0, &[]);
     let mut fresh = new.open(0);

@@ -29,7 +29,7 @@ impl Ask {
         });
         json!({
             "name": name,
-            "kind": match znode.lifetime {
+            "kind": match znode.lifetime() {
                 Lifetime::Persistent => "persistent",
                 Lifetime::Ephemeral(_) => "ephemeral",
                 Lifetime::Container { .. } => "container",
@@ -54,7 +54,7 @@ impl Ask {
             .ok_or_else(|| ApiError::invalid(format!("znode {path:?} does not exist")))?;
         let (roles, caller) = (state.roles(), &self.caller.principal);
         let is_admin = roles.allow(caller, Action::ChangeAccess, Some("")).is_ok();
-        let is_readable = |znode: &Znode| is_admin || allows(&znode.acl, Perms::READ, &[]);
+        let is_readable = |znode: &Znode| is_admin || allows(znode.acl(), Perms::READ, &[]);
         let children = tree.children_after(path, &self.query.after);
         let children = children.take_while(|_| is_readable(znode));
         let mut page = self.page(children.map(|(name, child)| match is_readable(child) {
@@ -69,7 +69,7 @@ impl Ask {
         });
         if is_readable(znode) {
             let data = znode.data().unwrap_or_default();
-            let acl = znode.acl.iter().map(|entry| {
+            let acl = znode.acl().iter().map(|entry| {
                 // Not a digest's hash, from which a password could be guessed.
                 let name = match &*entry.id.scheme {
                     "digest" => entry.id.name.split(':').next().unwrap_or_default(),

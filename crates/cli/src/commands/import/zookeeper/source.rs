@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use quorate_client::api::{Znode, ZnodeAcl};
+use quorate_types::SessionId;
 use quorate_zookeeper::Client;
 use quorate_zookeeper::tree::Acl;
 use quorate_zookeeper::wire::{Code, Hello, ReadKind, Reply, Request};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tokio::task::spawn_blocking;
 
 use super::{ZooKeeperArgs, is_own_path};
 use crate::exit::{self, Failure};
@@ -24,9 +26,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How many znodes are asked for at once. Their requests must fit into the sockets' buffers.
 const WINDOW: usize = 64;
 
-trait Stream: Read + Write {}
+trait Stream: Read + Write + Send {}
 
-impl<S: Read + Write> Stream for S {}
+impl<S: Read + Write + Send> Stream for S {}
 
 type Connection = Client<Box<dyn Stream>>;
 
@@ -103,7 +105,20 @@ impl Source {
             drop(connection.call(&Request::Close));
             tree
         };
-        tokio::task::spawn_blocking(reading).await?
+        spawn_blocking(reading).await?
+    }
+
+    /// Runs `work` while a session is open. Also returns that session's id.
+    pub(super) async fn while_connected<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> anyhow::Result<(SessionId, T)> {
+        let source = self.clone();
+        let mut connection = spawn_blocking(move || source.connect()).await??;
+        let id = SessionId(connection.welcome().session.cast_unsigned());
+        let done = work.await;
+        spawn_blocking(move || drop(connection.call(&Request::Close))).await?;
+        Ok((id, done))
     }
 
     fn connect(&self) -> Result<Connection, Failure> {
