@@ -148,8 +148,8 @@ impl Watches {
             hit.append(&mut self.hit(ancestor, Modes::RECURSIVE));
             below = ancestor;
         }
-        self.deliver(&hit, change.zxid, (kind, &change.path), &change.acl);
-        if let Some((parent, acl)) = parent_of(&change.path).zip(change.parent_acl.as_ref()) {
+        self.deliver(&hit, change.zxid, (kind, &change.path), change.acl());
+        if let Some((parent, acl)) = parent_of(&change.path).zip(change.parent_acl()) {
             let hit = self.hit(parent, Modes::CHILDREN.or(Modes::PERSISTENT));
             self.deliver(&hit, change.zxid, (EventKind::ChildrenChanged, parent), acl);
         }

@@ -260,10 +260,23 @@ pub struct TreeChange {
     pub by: Author,
     /// The znode.
     pub path: Path,
+    /// For their ACLs. These pointers are half as large, and every event is as large as this one.
+    attributes: Arc<Attributes>,
+    parent: Option<Arc<Attributes>>,
+}
+
+impl TreeChange {
     /// The znode's ACL, which says who may hear of the change.
-    pub acl: Arc<[Acl]>,
+    #[must_use]
+    pub fn acl(&self) -> &Arc<[Acl]> {
+        &self.attributes.acl
+    }
+
     /// The parent's ACL, if its children have changed.
-    pub parent_acl: Option<Arc<[Acl]>>,
+    #[must_use]
+    pub fn parent_acl(&self) -> Option<&Arc<[Acl]>> {
+        self.parent.as_ref().map(|parent| &parent.acl)
+    }
 }
 
 /// Who writes, and when.
@@ -394,10 +407,9 @@ impl TreeStore {
         let zxid = self.zxid.next();
         let acl = acl.into();
         let attributes = Attributes { acl, lifetime }.shared_with(previous);
-        let acl = Arc::clone(&attributes.acl);
         let znode = Znode {
             data: Data::of(create.data.as_ref()),
-            ..Znode::new(attributes, zxid, caller.wall_ms)
+            ..Znode::new(Arc::clone(&attributes), zxid, caller.wall_ms)
         };
         let stat = create.wants_stat.then(|| znode.stat());
         self.insert(own_key, znode);
@@ -411,8 +423,8 @@ impl TreeStore {
             kind: ChangeKind::Created,
             by: caller.author(),
             path: Arc::clone(&path),
-            acl,
-            parent_acl: Some(Arc::clone(parent.acl())),
+            attributes,
+            parent: Some(Arc::clone(&parent.attributes)),
         }));
         Ok(Written::Created(path, stat))
     }
@@ -435,8 +447,8 @@ impl TreeStore {
             kind: ChangeKind::Deleted,
             by,
             path,
-            acl: Arc::clone(znode.acl()),
-            parent_acl: Some(Arc::clone(parent.acl())),
+            attributes: Arc::clone(&znode.attributes),
+            parent: Some(Arc::clone(&parent.attributes)),
         }));
     }
 
@@ -523,7 +535,7 @@ fn changed(caller: Caller<'_>, zxid: Zxid, kind: ChangeKind, path: &Path, znode:
         kind,
         by: caller.author(),
         path: Arc::clone(path),
-        acl: Arc::clone(znode.acl()),
-        parent_acl: None,
+        attributes: Arc::clone(&znode.attributes),
+        parent: None,
     })
 }
