@@ -114,6 +114,7 @@ impl World {
     }
 
     /// What the last command added to the audit log, each change after its user.
+    #[expect(clippy::disallowed_methods, reason = "a test reads it as people do")]
     fn recorded(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for event in &self.events {
@@ -366,6 +367,7 @@ fn whoever_resumes_a_session_owns_it_and_no_agent_can_use_it() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "only addresses show sharing")]
 fn siblings_share_their_attributes_also_after_a_snapshot() {
     let mut world = World::new();
     let session = world.open();
