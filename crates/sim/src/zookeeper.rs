@@ -122,11 +122,23 @@ impl World {
         if is_faulty && self.random.u32(..3_000) == 0 {
             self.cut_off_lock_holder();
         }
+        if is_faulty && self.random.u32(..2_000) == 0 {
+            self.cut_off_briefly();
+        }
         let ran = (self.clients.iter_mut()).try_for_each(|client| {
             client.run(self.now_ms, is_faulty, &mut self.ports, &mut self.counts)
         });
         ran.and_then(|()| locks_are_exclusive(&self.clients))
             .map_err(|fault| self.violation(fault))
+    }
+
+    /// Elections here are quick. To its clients, this is like one that takes nearly as long as they
+    /// must outlast.
+    fn cut_off_briefly(&mut self) {
+        let server = self.random.usize(..self.ports.len());
+        let lasts_ms = self.random.u64(TIMEOUT_MS / 4..TIMEOUT_MS * 3 / 10);
+        self.cluster
+            .cut_off(server, Duration::from_millis(lasts_ms));
     }
 
     /// A new leader gives each session a fresh timeout. So a session expires soonest if its server

@@ -23,8 +23,8 @@ const LOCK: &str = "/lock";
 const ONE_SHOT: &str = "/once";
 const PERSISTENT: &str = "/always";
 /// After sending nothing for this long, kazoo pings; or it gives up, if its last ping has no reply.
-/// It subtracts a random time, and this is the worst case.
-const KAZOO_IDLE_MS: u64 = TIMEOUT_MS / 3 - 400;
+/// It draws a time between these two after each request.
+const KAZOO_IDLE_MS: [u64; 2] = [TIMEOUT_MS / 3 - 400, TIMEOUT_MS / 3 - 10];
 
 /// What a request is for.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +53,8 @@ struct Socket {
     opened_ms: u64,
     sent_ms: u64,
     heard_ms: u64,
+    /// When the next ping is due.
+    ping_ms: u64,
     awaits_pong: bool,
     awaited: VecDeque<(i32, Request, Purpose)>,
 }
@@ -176,7 +178,7 @@ impl Client {
             Some(socket) if now_ms >= socket.heard_ms + TIMEOUT_MS * 2 / 3 => {
                 self.lose(now_ms, port, "a client heard nothing")?;
             }
-            Some(socket) if self.is_kazoo && socket.awaits_pong && self.is_idle(now_ms) => {
+            Some(socket) if self.is_kazoo && socket.awaits_pong && now_ms >= socket.ping_ms => {
                 // Only the clients of the other servers are promised to stay.
                 match port.paused_ms >= socket.sent_ms {
                     true => self.disconnect(now_ms),
@@ -192,16 +194,6 @@ impl Client {
             _ => {}
         }
         Ok(())
-    }
-
-    /// Whether a ping is due.
-    fn is_idle(&self, now_ms: u64) -> bool {
-        let idle_ms = if self.is_kazoo {
-            KAZOO_IDLE_MS
-        } else {
-            TIMEOUT_MS / 3
-        };
-        (self.socket.as_ref()).is_some_and(|socket| now_ms >= socket.sent_ms + idle_ms)
     }
 
     fn trace(&self, now_ms: u64, what: &dyn std::fmt::Debug) {
@@ -226,6 +218,7 @@ impl Client {
             opened_ms: now_ms,
             sent_ms: now_ms,
             heard_ms: now_ms,
+            ping_ms: now_ms + TIMEOUT_MS / 3,
             awaits_pong: false,
             awaited: VecDeque::new(),
         });
@@ -297,6 +290,11 @@ impl Client {
         }
         socket.link.borrow_mut().to_server.send(now_ms, &bytes);
         socket.sent_ms = now_ms;
+        socket.ping_ms = now_ms
+            + match self.is_kazoo {
+                true => KAZOO_IDLE_MS[self.random.usize(..2)],
+                false => TIMEOUT_MS / 3,
+            };
     }
 
     fn own_path(&self) -> String {
@@ -308,7 +306,7 @@ impl Client {
         if matches!(socket.awaited.back(), Some((_, Request::Close, _))) {
             return;
         }
-        if self.is_idle(now_ms) {
+        if now_ms >= socket.ping_ms {
             self.send(now_ms, Request::Ping, Purpose::Other);
         }
         let idleness = if is_faulty { self.idleness } else { 20 };
