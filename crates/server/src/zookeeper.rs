@@ -77,7 +77,7 @@ impl ZooKeeperPort {
                     "its user {user:?} lacks the role `node` for `{TREE_SCOPE}`; see docs/guides/zookeeper.md#access-control"
                 )
             }
-            // `quorate status` has these from the state, for just as long as they hold.
+            // `quorate status` derives these warnings from the state, so they end with their cause.
             Ended::Protocol(Closed::Rejected(rejection))
                 if matches!(
                     **rejection,

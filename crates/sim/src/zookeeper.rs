@@ -132,8 +132,8 @@ impl World {
             .map_err(|fault| self.violation(fault))
     }
 
-    /// Elections here are quick. To its clients, this is like one that takes nearly as long as they
-    /// must outlast.
+    /// Cuts a server off for just under a third of the timeout. Simulated elections are much shorter,
+    /// so this stands in for the slowest one that connections must survive.
     fn cut_off_briefly(&mut self) {
         let server = self.random.usize(..self.ports.len());
         let lasts_ms = self.random.u64(TIMEOUT_MS / 4..TIMEOUT_MS * 3 / 10);

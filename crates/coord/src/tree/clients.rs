@@ -55,8 +55,8 @@ impl TreeStore {
         self.ephemeral_keys(session).count()
     }
 
-    /// A session as the other APIs see it. They must not renew, resume or end that of a ZooKeeper
-    /// client, which would go on believing in its locks.
+    /// Looks up a session for the native API or etcd's, and hides those of ZooKeeper's clients. If
+    /// another API ended such a session, its client would still believe that it holds its locks.
     pub(crate) fn lease_or_node_session<'a>(
         &self,
         sessions: &'a SessionStore,

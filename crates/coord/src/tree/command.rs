@@ -194,7 +194,7 @@ impl TreeWriter<'_> {
                 address,
             } => {
                 let attached = self.resume(cx, *session, *generation, address)?;
-                // Who has the password owns the session, and may close it.
+                // The resuming user becomes the owner, since only the owner may close the session.
                 (self.sessions).set_session_user(session.id, &envelope.principal);
                 Ok(attached)
             }

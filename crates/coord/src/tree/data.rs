@@ -12,9 +12,9 @@ const OWNED_BYTES_MAX: usize = 1 << 10;
 /// Bytes or null, which clients tell from empty. It is encoded as an `Option<Blob>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Data {
-    /// Without a reference count, which would often push them into the allocator's next size class.
+    /// Short data. A reference count could push them into the allocator's next size class.
     Owned(Box<[u8]>),
-    /// Long or null. Each change of a child copies the parent, and must not copy these.
+    /// Long data, or null. Creating or deleting a child clones the parent, which must stay cheap.
     Shared(Option<Arc<Blob>>),
 }
 

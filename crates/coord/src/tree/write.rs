@@ -260,7 +260,7 @@ pub struct TreeChange {
     pub by: Author,
     /// The znode.
     pub path: Path,
-    /// For their ACLs. These pointers are half as large, and every event is as large as this one.
+    /// Kept for the ACLs. A pointer to an ACL itself is twice as wide, and would enlarge `Event`.
     attributes: Arc<Attributes>,
     parent: Option<Arc<Attributes>>,
 }

@@ -83,7 +83,8 @@ impl Manager {
     }
 
     fn tail_of(&self, seen: &Observation, leader: FencingToken) -> Option<Tail> {
-        // A driver may take a resynced database for a new copy, which has followed nobody.
+        // A driver may report a resynced database as a new copy. `Stored` then forgets that it was
+        // told to follow this leader.
         let has_resynced = seen.role.is_linked() && self.database.followed() == leader;
         (self.stored.unsaved_tail(&seen.log, leader)).filter(|_| !has_resynced)
     }

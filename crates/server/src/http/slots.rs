@@ -123,8 +123,8 @@ impl Slot {
         self.slots.lock().remove(&self.serial);
     }
 
-    /// Like [`protect`](Self::protect), unless the host has half of the port already: it may be
-    /// leaking connections that keep their sessions alive.
+    /// Like [`protect`](Self::protect), unless the host already holds half of the port's slots:
+    /// it may be leaking connections that keep their sessions alive.
     pub(crate) fn protect_within_share(&self, host: IpAddr) {
         let mut shares = self.slots.shares();
         let share = shares.get(&host).copied().unwrap_or_default();

@@ -82,8 +82,8 @@ impl Lease {
 
     /// When a client that was heard needs its next keep-alive.
     ///
-    /// The last one follows a tenth of the timeout after the client fell silent. It covers the next
-    /// ping, which kazoo does not wait for as long as a change of leader may take.
+    /// The last one is sent a tenth of the timeout after the client fell silent, so that its next
+    /// ping can be answered at once. kazoo's ping would time out during a slow change of leader.
     fn due_at(&self, heard_at: Time) -> Time {
         let last_at = heard_at + self.timeout / 10;
         match self.confirmed {
