@@ -30,6 +30,7 @@ mod tests;
 
 pub use auth::{Access, AuthChange, AuthStore, LeaseKeys, Permission, ROOT, Role, Secret, User};
 pub use blob::Blob;
+pub(crate) use blob::Bytes;
 pub use check::check;
 pub use error::{AuthError, KvError};
 pub use request::{

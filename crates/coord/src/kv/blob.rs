@@ -69,6 +69,15 @@ impl Serialize for Blob {
     }
 }
 
+/// Borrowed bytes that are encoded like a [`Blob`]. Serde takes a plain slice for a list.
+pub(crate) struct Bytes<'a>(pub(crate) &'a [u8]);
+
+impl Serialize for Bytes<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(self.0)
+    }
+}
+
 struct BlobVisitor;
 
 impl<'de> Visitor<'de> for BlobVisitor {

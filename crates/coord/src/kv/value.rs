@@ -8,6 +8,7 @@ use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Blob, KeyValue};
+use crate::kv::Bytes;
 use crate::kv::group_key;
 
 /// A key's value. Its bytes depend on the key: [`KeyValue::value`] returns them.
@@ -145,15 +146,6 @@ struct Stored {
     mod_revision: u64,
     version: u64,
     lease: u64,
-}
-
-/// Bytes, which serde takes for a list otherwise.
-struct Bytes<'a>(&'a [u8]);
-
-impl Serialize for Bytes<'_> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(self.0)
-    }
 }
 
 impl Serialize for KeyValue {

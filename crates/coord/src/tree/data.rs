@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::kv::Blob;
+use crate::kv::{Blob, Bytes};
 
 /// Copying this much takes about as long as finding the znode.
 const OWNED_BYTES_MAX: usize = 1 << 10;
@@ -42,15 +42,6 @@ impl Data {
 
     pub(super) fn len(&self) -> usize {
         self.as_bytes().map_or(0, <[u8]>::len)
-    }
-}
-
-/// Serde would write a slice byte by byte.
-struct Bytes<'a>(&'a [u8]);
-
-impl Serialize for Bytes<'_> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(self.0)
     }
 }
 
