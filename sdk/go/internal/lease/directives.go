@@ -52,7 +52,7 @@ func (c *Core) process(key Key, directive *pb.Directive) {
 		}
 	case *pb.Directive_Ended:
 		delete(c.tenures, key)
-		c.emit(Event{Kind: Lost, Key: key})
+		c.emit(Event{Kind: Lost, Key: key, Cause: kind.Ended.GetCause()})
 	}
 }
 

@@ -47,7 +47,8 @@ const (
 type Event struct {
 	Kind      Kind
 	Key       Key
-	Token     uint64  // of Poll, Elected and Activated
-	ShardID   *uint64 // of Poll, if the servers name the copy
-	Successor string  // of Draining; empty if none is chosen
+	Token     uint64   // of Poll, Elected and Activated
+	ShardID   *uint64  // of Poll, if the servers name the copy
+	Successor string   // of Draining; empty if none is chosen
+	Cause     pb.Cause // of Lost, if a directive has named it
 }
