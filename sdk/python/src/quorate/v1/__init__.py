@@ -1,0 +1,1 @@
+"""Generated from proto/quorate/v1 by `run generate`."""
