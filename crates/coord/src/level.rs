@@ -184,6 +184,10 @@ rules! {
     SetsRecover = 4,
     /// All loaded copies join together a replica set that is too small to acknowledge a write.
     NewcomersJoinTogether = 4,
+    /// A node that stands again with the same copy changes its endpoints and its priority.
+    StandUpdatesContender = 4,
+    /// A set with the label for it is neither split nor merged.
+    FixedSlots = 4,
 
     /// The tree of ZooKeeper's protocol.
     Tree = 4,

@@ -479,6 +479,7 @@ pub enum Message {
     ZnodeExpired {
         path: String,
     },
+    FixedSlots,
 }
 
 /// A request of ZooKeeper's protocol that changes a znode.

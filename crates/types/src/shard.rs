@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ElectionPolicy, GroupName, GroupSpec, NodeName, Revision};
+use crate::{ElectionPolicy, FIXED_SLOTS_LABEL, GroupName, GroupSpec, NodeName, Revision};
 
 /// How many slots all keys are spread over.
 pub const SLOTS: u32 = 1 << 16;
@@ -78,6 +78,20 @@ impl ShardSpec {
             } => self.replicas.saturating_sub(answers),
             _ => self.replicas / 2,
         }
+    }
+
+    /// Whether its shards are never split or merged, so that its nodes need not move keys between
+    /// them.
+    #[must_use]
+    pub fn has_fixed_slots(&self) -> bool {
+        (self.group.reserved_labels()).any(|(label, _)| label == FIXED_SLOTS_LABEL)
+    }
+
+    /// Forbids or allows splits and merges. One that is under way goes on.
+    pub fn set_fixed_slots(&mut self, is_fixed: bool) {
+        let prefer = &mut self.group.prefer;
+        prefer.retain(|(label, _)| label != FIXED_SLOTS_LABEL);
+        prefer.extend(is_fixed.then(|| (FIXED_SLOTS_LABEL.to_owned(), "true".to_owned())));
     }
 }
 

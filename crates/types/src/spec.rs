@@ -15,6 +15,8 @@ pub const EPHEMERAL_LABEL: &str = "quorate.ephemeral";
 /// In a group's `prefer`, this label lets its replica set elect the newest remaining data once all
 /// members have answered (docs/internals/failover.md#recovery). No node has it.
 pub const RECOVERY_LABEL: &str = "quorate/recovers";
+/// In the `prefer` of a set's group spec, this label forbids splits and merges. No node has it.
+pub const FIXED_SLOTS_LABEL: &str = "quorate/fixed-slots";
 /// Longest reason in a fault report, in bytes.
 pub const REASON_BYTES_MAX: usize = 256;
 
@@ -141,8 +143,8 @@ impl Default for GroupSpec {
 }
 
 impl GroupSpec {
-    /// The entries of `prefer` that begin with `quorate/`. They hold the settings of a managed
-    /// database, such as a pause, and match no node.
+    /// The entries of `prefer` that begin with `quorate/`. They hold settings, such as a managed
+    /// database's pause, and match no node.
     pub fn reserved_labels(&self) -> impl Iterator<Item = &(String, String)> {
         self.prefer.iter().filter(|it| it.0.starts_with("quorate/"))
     }

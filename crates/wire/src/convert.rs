@@ -7,6 +7,7 @@ mod divergence;
 mod error;
 mod group;
 mod insight;
+mod malformed;
 mod mapping;
 mod operation;
 mod operation_details;
@@ -26,11 +27,14 @@ use quorate_types::{ContractVersion, NAME_BYTES_MAX, RequestId};
 
 use crate::api::{ApiError, ApiErrorKind, BATCH_MAX, Freshness, Mutation, SPEC_BYTES_MAX};
 use crate::proto;
+use malformed::Malformed;
 use mapping::{decode, required_field, same_fields, same_variants};
 
 pub(crate) use error::{CODE_KEY, is_oversize, status_of};
 pub use error::{error_of, never_sent, shorten_message};
+pub(crate) use malformed::MalformedRequests;
 pub(crate) use mapping::Convert;
+pub(crate) use replica_calls::sift_reports;
 
 /// The result of decoding.
 type Decoded<T> = Result<T, ApiError>;

@@ -40,5 +40,9 @@ pub use small_buffers::{BoundedDecoder, SmallBuffers};
 
 mod proto {
     #![expect(unreachable_pub, clippy::all, reason = "generated from proto/")]
+    #![expect(
+        dead_code,
+        reason = "the messages for logging in are for other languages"
+    )]
     include!("generated/quorate.v1.rs");
 }

@@ -18,7 +18,7 @@ use tower::service_fn;
 
 use crate::SmallBuffers;
 use crate::api::*;
-use crate::convert::{Convert, error_of, is_oversize, status_of};
+use crate::convert::{Convert, MalformedRequests, error_of, is_oversize, sift_reports, status_of};
 use crate::erased::{AnyMessage, Encode, Erased, decode_request};
 use crate::rpc::{NATIVE, Native, reply, request};
 
@@ -131,6 +131,10 @@ macro_rules! handlers {
                     let request = validate(decode_request::<request::WatchRoutes>(bytes)?)?;
                     items::<_, reply::WatchRoutes>(api.watch_routes(caller, request).await)
                 })),
+                // With a guard, so that its row below does not count as unreachable.
+                _ if rpc == Native::ReportReplicas => Handler::Unary(|api, caller, bytes| {
+                    Box::pin(report_replicas(api, caller, bytes))
+                }),
                 $(Native::$rpc => Handler::Unary(|api, caller, bytes| Box::pin(async move {
                     let message = decode_request::<request::$rpc>(bytes)?;
                     let answer = api.$method(caller, $(validate::<_, $request>(message)?)?);
@@ -167,18 +171,30 @@ fn items<T: Convert<M> + 'static, M: Encode + 'static>(
     Ok(Box::pin(watch.map_err(status_of)?.map(erase::<T, M>)))
 }
 
+async fn report_replicas(
+    api: Arc<dyn Api>,
+    caller: Caller,
+    bytes: Bytes,
+) -> Result<AnyMessage, Status> {
+    let (request, malformed) = sift_reports(decode_request(bytes)?).map_err(status_of)?;
+    let done = api.report_replicas(caller, request).await;
+    erase::<_, reply::ReportReplicas>(done.map(|done| malformed.restore(done)))
+}
+
 async fn session(
     api: Arc<dyn Api>,
     request: Request<Streaming<request::Node>>,
 ) -> Result<Response<BoxStream<reply::Node>>, Status> {
     let caller = caller(&request);
-    let up = request.into_inner().map(|message| match message {
-        Ok(message) => NodeUp::decode(message),
+    let malformed = MalformedRequests::default();
+    let sieve = malformed.clone();
+    let up = request.into_inner().map(move |message| match message {
+        Ok(message) => sieve.sift(message),
         Err(status) if is_oversize(&status) => Err(too_large()),
         Err(status) => Err(error_of(&status)),
     });
     let down = api.session(caller, Box::pin(up)).await.map_err(status_of)?;
-    let down = down.map(|message| message.map(Convert::encode).map_err(status_of));
+    let down = down.map(move |message| Ok(malformed.restore(message.map_err(status_of)?).encode()));
     Ok(Response::new(Box::pin(down)))
 }
 

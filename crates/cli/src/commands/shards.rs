@@ -137,6 +137,9 @@ struct PlacingArgs {
     /// replica sets are not asked, and any is elected.
     #[arg(long, value_name = "ANSWERS")]
     freshest: Option<u32>,
+    /// Refuse to split or merge its shards, for nodes that cannot move keys between them.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    fixed_slots: Option<bool>,
 }
 
 impl PlacingArgs {
@@ -148,6 +151,9 @@ impl PlacingArgs {
         }
         if let Some(most) = self.away_max {
             spec.away_max_ms = u64::try_from(most.as_millis()).unwrap_or(u64::MAX);
+        }
+        if let Some(is_fixed) = self.fixed_slots {
+            spec.set_fixed_slots(is_fixed);
         }
         if let Some(answers) = self.freshest {
             spec.group.policy = match answers {

@@ -129,6 +129,10 @@ impl ShardReader<'_> {
 
     /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
     fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
+        let (_, shard) = self.find_shard(name)?;
+        if self.now.has(Rule::FixedSlots) && self.shards.sets[&shard.set].spec.has_fixed_slots() {
+            return Err(cannot(name, Message::FixedSlots));
+        }
         let found = self.find_settled(name)?;
         let operation = self.nodes.steps.operation_on(name);
         match operation.filter(|_| self.now.has(Rule::OperationsExcludeResharding)) {

@@ -3,7 +3,7 @@
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     Action, Cause, ContenderSpec, DataId, GroupName, NodeName, Principal, ReplicaReport,
-    SessionKey, ShardKey, stable_hash,
+    SessionKey, ShardId, ShardKey, TenureId, stable_hash,
 };
 
 use super::cannot;
@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::groups::GroupId;
 use crate::groups::commands::Candidacy;
 use crate::groups::shard_facts::ShardFacts;
+use crate::level::Rule;
 use crate::reply::{Outcome, Rejection, batch_outcome, done};
 use crate::shards::{Replica, ReplicaPhase, ShardReader, ShardWriter};
 
@@ -34,6 +35,14 @@ impl ShardReader<'_> {
             Some((name, _)) => Err(cannot(name, Message::ReshardingUnfinished)),
             None => Ok(()),
         }
+    }
+
+    /// The id of the shard to which a tenure belongs, if that shard has a replica set.
+    #[must_use]
+    pub fn shard_id(&self, tenure: &TenureId) -> Option<ShardId> {
+        let id = self.groups.id_of(&tenure.group)?;
+        let is_same = self.groups.by_id(id).key.tenure(tenure.number) == *tenure;
+        Some(self.shards.membership_of(id).filter(|_| is_same)?.id)
     }
 
     pub(super) fn find_by_key(&self, key: &ShardKey) -> Option<GroupId> {
@@ -174,7 +183,7 @@ impl ShardWriter<'_> {
         };
         let known = self.reader().standing_copy(id, node).map(|copy| copy.data);
         if known == Some(data) {
-            return Ok(());
+            return self.stand_again(cx, caller, key, id, spec);
         }
         if known.is_some() {
             self.group_writer().note_poll_changed(id);
@@ -209,6 +218,42 @@ impl ShardWriter<'_> {
             .contend(cx, caller, &mut candidacy, (&shard.name, spec))?;
         self.follow_groups(cx);
         cx.reassigned.insert(id);
+        Ok(())
+    }
+
+    /// Takes the new endpoints or priority of a node that already stands with its copy.
+    fn stand_again(
+        &mut self,
+        cx: &mut Context<'_>,
+        caller: &Principal,
+        key: SessionKey,
+        id: GroupId,
+        spec: &ContenderSpec,
+    ) -> Result<(), Rejection> {
+        let group = self.groups.by_id(id);
+        // A late copy of a report must not undo a withdrawal.
+        let has_changed = group.contenders.get(&key.id).is_some_and(|known| {
+            !known.withdrawing
+                && (known.priority != spec.priority || *known.configuration != spec.configuration)
+        });
+        if !has_changed || !self.now.has(Rule::StandUpdatesContender) {
+            return Ok(());
+        }
+        let leads_elsewhere = group.tenure.as_ref().is_some_and(|tenure| {
+            tenure.holder == Some(key.id)
+                && tenure.configuration.endpoints != spec.configuration.endpoints
+        });
+        let name = group.key.name.clone();
+        let mut candidacy = Candidacy::new(self.sessions, key)?;
+        self.group_writer()
+            .contend(cx, caller, &mut candidacy, (&name, spec))?;
+        if leads_elsewhere {
+            // Followers and routers know a tenure by the endpoints with which it began.
+            self.group_writer().stop_tenure(cx, id, Cause::Ordered);
+        }
+        self.follow_groups(cx);
+        // Routes are sent for the shards that have changed.
+        self.edit_shard(cx, id, |_| ());
         Ok(())
     }
 

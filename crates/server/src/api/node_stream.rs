@@ -14,7 +14,9 @@ use quorate_replica::{Request, Response};
 use quorate_types::{
     Action, ContractVersion, DirectiveSeq, Principal, RequestId, Revision, SessionKey,
 };
-use quorate_wire::api::{ApiError, ApiErrorKind, ApiStream, NodeDown, NodeUp, SessionDown};
+use quorate_wire::api::{
+    ApiError, ApiErrorKind, ApiStream, DirectiveKind, NodeDown, NodeUp, SessionDown,
+};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use tokio_stream::StreamExt;
@@ -526,7 +528,7 @@ impl<'a> NodeStream<'a> {
             *next += 1;
             match self.cursor.place(seq) {
                 Place::Known => {}
-                Place::Next => return Next::Message(message),
+                Place::Next => return Next::Message(with_shard_id(self.api, message)),
                 Place::Gap => return Next::Gap,
             }
         }
@@ -731,6 +733,18 @@ impl<'a> NodeStream<'a> {
         self.ready.push_back(SessionDown::Plain(message));
         Ok(())
     }
+}
+
+/// Names the shard in a poll of a replica set.
+fn with_shard_id(api: &ApiState, message: SessionDown) -> SessionDown {
+    if let SessionDown::Plain(poll @ NodeDown::Directive(directive)) = &message
+        && matches!(directive.kind, DirectiveKind::Poll { .. })
+        && let Some(shard) =
+            (api.publisher.version().state.shard_reader()).shard_id(&directive.tenure)
+    {
+        return SessionDown::ShardPoll(poll.clone(), shard);
+    }
+    message
 }
 
 fn is_unknown_session(outcome: &quorate_coord::Outcome) -> bool {

@@ -2,7 +2,7 @@
 
 use quorate_types::{
     DataPosition, DirectiveSeq, DriftBound, GroupName, NodeName, ReplicaDirective, ReplicaReport,
-    Revision, Route, SessionKey, ShardKey, StandingTenure,
+    Revision, Route, SessionKey, ShardId, ShardKey, StandingTenure,
 };
 use serde::Serialize;
 
@@ -28,6 +28,9 @@ pub enum SessionDown {
     },
     /// The next directive, which is about a shard.
     Replica(DirectiveSeq, ReplicaDirective),
+    /// A directive that polls a replica set, with the shard's id. It is decoded as
+    /// [`Plain`](Self::Plain), which is what released clients expect.
+    ShardPoll(NodeDown, ShardId),
 }
 
 impl SessionDown {
@@ -35,7 +38,9 @@ impl SessionDown {
     #[must_use]
     pub fn into_plain(self) -> Option<NodeDown> {
         match self {
-            Self::Plain(message) | Self::Opened(message, ..) => Some(message),
+            Self::Plain(message) | Self::Opened(message, ..) | Self::ShardPoll(message, _) => {
+                Some(message)
+            }
             Self::Standing {
                 directive_seq,
                 tenures,

@@ -2,10 +2,12 @@
 
 use proto::assignment::Change;
 use proto::{replica_order, replica_report};
+use std::collections::BTreeMap;
+
 use quorate_types::{
     Assignment, ContenderSpec, DataId, DataPosition, DirectiveSeq, DriftBound, FencingToken, Lag,
-    Member, NodeName, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole, ReplicaSet,
-    Revision, Route, SetChange, ShardKey, ShardLeader,
+    Member, NodeName, Part, PollAnswer, ReplicaDirective, ReplicaReport, ReplicaRole, ReplicaSet,
+    Revision, Route, SetChange, ShardKey, ShardLeader, StandingTenure,
 };
 
 use super::{Convert, Decoded, decode, required, required_field, same_fields, same_variants};
@@ -251,6 +253,24 @@ impl Convert<proto::Route> for Route {
     }
 }
 
+/// Encodes a session's tenures. Each poll gets the id of its shard, as assigned in the same state.
+fn with_shard_ids(
+    tenures: Vec<StandingTenure>,
+    replicas: &[ReplicaDirective],
+) -> Vec<proto::StandingTenure> {
+    let assigned = replicas.iter().filter_map(|directive| match directive {
+        ReplicaDirective::Host(host) => Some((&host.shard.name, host.shard.id.0)),
+        _ => None,
+    });
+    let ids: BTreeMap<_, _> = assigned.collect();
+    let encode = |standing: StandingTenure| proto::StandingTenure {
+        shard_id: (ids.get(&standing.tenure.group).copied())
+            .filter(|_| standing.part == Part::Polled),
+        ..standing.encode()
+    };
+    tenures.into_iter().map(encode).collect()
+}
+
 impl Convert<proto::NodeDown> for SessionDown {
     fn decode(down: proto::NodeDown) -> Decoded<Self> {
         let (drift, node) = match &down.message {
@@ -287,13 +307,22 @@ impl Convert<proto::NodeDown> for SessionDown {
                 }
                 return down;
             }
+            Self::ShardPoll(poll, shard) => {
+                let mut down: proto::NodeDown = poll.encode();
+                if let Some(Message::Directive(directive)) = &mut down.message
+                    && let Some(proto::directive::Kind::Poll(poll)) = &mut directive.kind
+                {
+                    poll.shard_id = Some(shard.0);
+                }
+                return down;
+            }
             Self::Standing {
                 directive_seq,
                 tenures,
                 replicas,
             } => Message::Standing(proto::Standing {
                 directive_seq: directive_seq.0,
-                tenures: tenures.encode(),
+                tenures: with_shard_ids(tenures, &replicas),
                 replicas: replicas.encode(),
             }),
             Self::Replica(seq, directive) => {

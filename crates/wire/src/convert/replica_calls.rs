@@ -1,12 +1,11 @@
 //! The calls around replica sets.
 
-use super::{Convert, Decoded, batch_size, decode, same_fields};
+use super::{Convert, Decoded, Malformed, decode, same_fields};
 use crate::api::*;
 use crate::proto;
 
 same_fields! {
     HostReplicas <=> HostReplicasRequest { session, set, stored }
-    ReportReplicas <=> ReportReplicasRequest if check_reports { session, reports }
     RequestDone <=> ReportReplicasReply { revision, refused }
     WatchRoutes <=> WatchRoutesRequest { set, min_revision }
     RouteUpdate <=> RouteUpdate { revision, routes, is_last }
@@ -21,9 +20,26 @@ same_fields! {
     ResizeSet <=> ResizeSetRequest { mutation, set, node, is_added, replicas }
 }
 
-fn check_reports(request: proto::ReportReplicasRequest) -> Decoded<proto::ReportReplicasRequest> {
-    batch_size("reports", request.reports.len())?;
-    Ok(request)
+/// Decodes a request without its malformed reports.
+pub(crate) fn sift_reports(
+    request: proto::ReportReplicasRequest,
+) -> Decoded<(ReportReplicas, Malformed)> {
+    let mut malformed = Malformed::default();
+    let reports = malformed.sift("reports", request.reports)?;
+    let request = ReportReplicas::new(decode(request.session)?, reports);
+    Ok((request, malformed))
+}
+
+impl Convert<proto::ReportReplicasRequest> for ReportReplicas {
+    fn decode(request: proto::ReportReplicasRequest) -> Decoded<Self> {
+        let (request, malformed) = sift_reports(request)?;
+        malformed.check().map(|()| request)
+    }
+
+    fn encode(self) -> proto::ReportReplicasRequest {
+        let (session, reports) = (self.session.encode(), self.reports.encode());
+        proto::ReportReplicasRequest { session, reports }
+    }
 }
 
 impl Convert<proto::ItemRefusal> for (u32, ApiError) {

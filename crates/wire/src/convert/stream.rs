@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use quorate_types::{ClusterId, ContractVersion, DirectiveSeq, GroupName, Revision};
 
-use super::{Convert, Decoded, batch_size, contract, decode, request_id, required};
+use super::{Convert, Decoded, Malformed, contract, decode, request_id, required};
 use crate::api::*;
 use crate::proto::{self, node_down, node_up, watch_item};
 
@@ -55,75 +55,79 @@ impl Convert<proto::ContendEntry> for (GroupName, ContenderSpec) {
     }
 }
 
+/// Decodes a message, and leaves the malformed items of its batch in `malformed`.
+pub(super) fn sift_up(up: proto::NodeUp, malformed: &mut Malformed) -> Decoded<NodeUp> {
+    use node_up::Message;
+    Ok(match required(up.message, "message")? {
+        Message::Open(open) => {
+            let contracts = contracts(open.contract_min, open.contract_max)?;
+            NodeUp::Open {
+                request_id: request_id(&open.request_id)?,
+                ttl_ms: open.ttl_ms,
+                node: decode(open.node)?,
+                contract_min: *contracts.start(),
+                contract_max: *contracts.end(),
+            }
+        }
+        Message::Resume(resume) => {
+            let contracts = contracts(resume.contract_min, resume.contract_max)?;
+            NodeUp::Resume {
+                session: decode(resume.session)?,
+                processed: DirectiveSeq(resume.processed),
+                contract_min: *contracts.start(),
+                contract_max: *contracts.end(),
+            }
+        }
+        Message::KeepAlive(proto::KeepAlive {
+            seq,
+            clock_ms,
+            healthy,
+        }) => NodeUp::KeepAlive {
+            seq,
+            clock_ms,
+            healthy,
+        },
+        Message::Contend(contend) => {
+            let entries = malformed.sift("groups", contend.entries)?;
+            NodeUp::Contend {
+                request_seq: request_seq(contend.request_seq)?,
+                entries,
+            }
+        }
+        Message::Withdraw(withdraw) => {
+            let groups = malformed.sift("groups", withdraw.groups)?;
+            NodeUp::Withdraw {
+                request_seq: request_seq(withdraw.request_seq)?,
+                groups,
+            }
+        }
+        Message::Report(reports) => {
+            let request_seq = request_seq(reports.request_seq)?;
+            NodeUp::Report {
+                request_seq,
+                reports: malformed.sift("reports", reports.reports)?,
+            }
+        }
+        Message::ReportFaulty(report) => NodeUp::ReportFaulty {
+            request_seq: request_seq(report.request_seq)?,
+            tenure: decode(report.tenure)?,
+            reason: reason(report.reason)?,
+        },
+        Message::WithdrawReport(withdraw) => NodeUp::WithdrawReport {
+            request_seq: request_seq(withdraw.request_seq)?,
+            tenure: decode(withdraw.tenure)?,
+        },
+        Message::Close(close) => NodeUp::Close {
+            request_seq: request_seq(close.request_seq)?,
+        },
+    })
+}
+
 impl Convert<proto::NodeUp> for NodeUp {
     fn decode(up: proto::NodeUp) -> Decoded<Self> {
-        use node_up::Message;
-        Ok(match required(up.message, "message")? {
-            Message::Open(open) => {
-                let contracts = contracts(open.contract_min, open.contract_max)?;
-                Self::Open {
-                    request_id: request_id(&open.request_id)?,
-                    ttl_ms: open.ttl_ms,
-                    node: decode(open.node)?,
-                    contract_min: *contracts.start(),
-                    contract_max: *contracts.end(),
-                }
-            }
-            Message::Resume(resume) => {
-                let contracts = contracts(resume.contract_min, resume.contract_max)?;
-                Self::Resume {
-                    session: decode(resume.session)?,
-                    processed: DirectiveSeq(resume.processed),
-                    contract_min: *contracts.start(),
-                    contract_max: *contracts.end(),
-                }
-            }
-            Message::KeepAlive(proto::KeepAlive {
-                seq,
-                clock_ms,
-                healthy,
-            }) => Self::KeepAlive {
-                seq,
-                clock_ms,
-                healthy,
-            },
-            Message::Contend(contend) => {
-                batch_size("groups", contend.entries.len())?;
-                let entries = decode(contend.entries)?;
-                Self::Contend {
-                    request_seq: request_seq(contend.request_seq)?,
-                    entries,
-                }
-            }
-            Message::Withdraw(withdraw) => {
-                batch_size("groups", withdraw.groups.len())?;
-                let groups = decode(withdraw.groups)?;
-                Self::Withdraw {
-                    request_seq: request_seq(withdraw.request_seq)?,
-                    groups,
-                }
-            }
-            Message::Report(reports) => {
-                batch_size("reports", reports.reports.len())?;
-                let request_seq = request_seq(reports.request_seq)?;
-                Self::Report {
-                    request_seq,
-                    reports: decode(reports.reports)?,
-                }
-            }
-            Message::ReportFaulty(report) => Self::ReportFaulty {
-                request_seq: request_seq(report.request_seq)?,
-                tenure: decode(report.tenure)?,
-                reason: reason(report.reason)?,
-            },
-            Message::WithdrawReport(withdraw) => Self::WithdrawReport {
-                request_seq: request_seq(withdraw.request_seq)?,
-                tenure: decode(withdraw.tenure)?,
-            },
-            Message::Close(close) => Self::Close {
-                request_seq: request_seq(close.request_seq)?,
-            },
-        })
+        let mut malformed = Malformed::default();
+        let up = sift_up(up, &mut malformed)?;
+        malformed.check().map(|()| up)
     }
 
     fn encode(self) -> proto::NodeUp {

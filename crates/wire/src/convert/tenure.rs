@@ -48,7 +48,6 @@ same_fields! {
     SessionKey <=> SessionKey if check_session { id, created }
     TenureId <=> TenureId if check_tenure { group, incarnation, number }
     Predecessor <=> Predecessor { number, outcome, position }
-    StandingTenure <=> StandingTenure { tenure, part, token, predecessor, deadline_ms, successor }
     FaultReport <=> FaultReport { session, node, reason, at_ms }
 }
 
@@ -69,13 +68,39 @@ fn check_tenure(id: proto::TenureId) -> Decoded<proto::TenureId> {
     }
 }
 
+/// Its `shard_id` is added with the rest of a [`SessionDown`].
+impl Convert<proto::StandingTenure> for StandingTenure {
+    fn decode(standing: proto::StandingTenure) -> Decoded<Self> {
+        Ok(Self {
+            tenure: decode(standing.tenure)?,
+            part: decode(standing.part)?,
+            token: decode(standing.token)?,
+            predecessor: decode(standing.predecessor)?,
+            deadline_ms: standing.deadline_ms,
+            successor: decode(standing.successor)?,
+        })
+    }
+
+    fn encode(self) -> proto::StandingTenure {
+        proto::StandingTenure {
+            tenure: self.tenure.encode(),
+            part: self.part.encode(),
+            token: self.token.encode(),
+            predecessor: self.predecessor.encode(),
+            deadline_ms: self.deadline_ms,
+            successor: self.successor.encode(),
+            shard_id: None,
+        }
+    }
+}
+
 impl Convert<proto::Directive> for Directive {
     fn decode(directive: proto::Directive) -> Decoded<Self> {
         use directive::Kind;
         let kind = match required(directive.kind, "directive.kind")? {
-            Kind::Poll(proto::Poll { token, deadline_ms }) => DirectiveKind::Poll {
-                token: FencingToken(token),
-                deadline_ms,
+            Kind::Poll(poll) => DirectiveKind::Poll {
+                token: FencingToken(poll.token),
+                deadline_ms: poll.deadline_ms,
             },
             Kind::Prepare(prepare) => DirectiveKind::Prepare {
                 token: FencingToken(prepare.token),
@@ -114,6 +139,7 @@ impl Convert<proto::Directive> for Directive {
             DirectiveKind::Poll { token, deadline_ms } => Kind::Poll(proto::Poll {
                 token: token.0,
                 deadline_ms,
+                shard_id: None,
             }),
             DirectiveKind::Prepare {
                 token,

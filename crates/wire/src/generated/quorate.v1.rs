@@ -51,6 +51,18 @@ pub struct Override {
     #[prost(uint64, tag = "6")]
     pub at_ms: u64,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LoginRequest {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub password: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LoginReply {
+    #[prost(string, tag = "2")]
+    pub token: ::prost::alloc::string::String,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum AccessRole {
@@ -153,6 +165,8 @@ pub struct Poll {
     pub token: u64,
     #[prost(uint64, tag = "2")]
     pub deadline_ms: u64,
+    #[prost(fixed64, optional, tag = "3")]
+    pub shard_id: ::core::option::Option<u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Prepare {
@@ -204,6 +218,8 @@ pub struct StandingTenure {
     pub deadline_ms: ::core::option::Option<u64>,
     #[prost(string, tag = "6")]
     pub successor: ::prost::alloc::string::String,
+    #[prost(fixed64, optional, tag = "7")]
+    pub shard_id: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Report {

@@ -1,5 +1,6 @@
 //! Replica sets, among nodes that do at once what their assignments say.
 
+mod contract;
 mod lag;
 mod losses;
 mod operations;

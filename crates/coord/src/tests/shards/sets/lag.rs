@@ -5,13 +5,13 @@ use quorate_types::{Lag, NodeAdmission, ReplicaStatus, Report};
 use super::*;
 
 impl Stores {
-    fn at_level_4(nodes: &[&'static str]) -> Self {
+    pub(super) fn at_level_4(nodes: &[&'static str]) -> Self {
         let mut stores = Self::new(nodes, 1);
         stores.world.raise(4);
         stores
     }
 
-    fn followers(&self) -> Vec<&'static str> {
+    pub(super) fn followers(&self) -> Vec<&'static str> {
         let others = (self.sessions.iter()).filter(|(_, it)| **it != self.leader(LOWER));
         others.map(|(name, _)| *name).collect()
     }
