@@ -17,6 +17,7 @@ pub mod checkers;
 pub mod clock;
 mod cluster;
 mod connection;
+pub mod cores;
 pub mod databases;
 mod elections;
 pub mod faults;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use quorate_client::lease::{LeaseCore, LeaseEvent, TenureId};
+use quorate_client::lease::{LeaseEvent, TenureId};
 use quorate_coord::{Command, NodeSpec, Outcome, Rejection, Reply, RequestKey};
 use quorate_replica::{Proposal, Request, Response};
 use quorate_types::{
@@ -18,6 +18,7 @@ use quorate_types::{
 use crate::checkers::Violation;
 use crate::checkers::believed_tenures_never_overlap::Process;
 use crate::clock::{Clock, Moment};
+use crate::cores::Lease;
 use crate::plant::Plant;
 use crate::resource::ResourceWrite;
 use crate::stream::{Down, Sender, Up};
@@ -89,7 +90,7 @@ pub(crate) struct Node {
     ttl_ms: u64,
     pub(crate) session: Option<SessionKey>,
     closing: bool,
-    lease: LeaseCore,
+    lease: Lease,
     /// Tenures that it believed in after the last event.
     believed: Vec<TenureId>,
     request_seq: u64,
@@ -138,7 +139,7 @@ impl Node {
             ttl_ms: 0,
             session: None,
             closing: false,
-            lease: LeaseCore::new(quorate_types::DriftBound::default()),
+            lease: Lease::new(quorate_types::DriftBound::default()),
             believed: Vec::new(),
             request_seq: 0,
             tag: 0,

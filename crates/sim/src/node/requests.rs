@@ -185,7 +185,7 @@ impl World {
             (Command::OpenSession { .. }, Ok(Reply::SessionOpened { session, .. })) => {
                 this.session = Some(session);
                 this.kept_at = self.now;
-                this.lease = LeaseCore::new(drift);
+                this.lease = Lease::new(drift);
                 this.request_seq = 0;
                 self.connect(node);
                 self.stand(node);

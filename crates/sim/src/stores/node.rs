@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_client::lease::{LeaseCore, LeaseEvent};
-use quorate_client::replica::{ReplicaCore, ReplicaLog as _};
+use quorate_client::lease::LeaseEvent;
+use quorate_client::replica::ReplicaLog as _;
 use quorate_coord::{Command, NodeSpec, ShardCommand, Standing};
 use quorate_types::{
-    ContenderSpec, ContractVersion, DataId, DataPosition, Directive, DirectiveSeq, DriftBound,
-    FencingToken, GroupName, Member, NodeName, Position, ReplicaDirective, ReplicaReport, Report,
-    SLOTS, SessionKey, ShardKey, TenureId, Time,
+    ContractVersion, DataId, DataPosition, Directive, DirectiveSeq, DriftBound, FencingToken,
+    GroupName, Member, NodeName, Position, ReplicaDirective, ReplicaReport, Report, SLOTS,
+    SessionKey, ShardKey, TenureId, Time,
 };
 
 use super::checker::two_owners;
@@ -18,6 +18,7 @@ use super::log::{Change, Entry, Log, Write};
 use super::sickness::LAG_CHECK_MS;
 use super::{Client, Event, TTL_MS, World};
 use crate::checkers::Verdict;
+use crate::cores::{Lease, Replica};
 
 /// Writes go to this many slots, so that each gets several.
 const SLOTS_USED: u32 = 16;
@@ -55,10 +56,10 @@ pub(super) enum Message {
 struct Process {
     session: Option<SessionKey>,
     is_opening: bool,
-    lease: LeaseCore,
+    lease: Lease,
     /// When the last message on its stream arrives, or `None` if the stream is broken.
     stream_ms: Option<u64>,
-    cores: BTreeMap<ShardKey, ReplicaCore<Log>>,
+    cores: BTreeMap<ShardKey, Replica<Log>>,
     /// Its handovers, each with the time at which it declines.
     handovers: BTreeMap<TenureId, u64>,
     /// Writes that wait for followers.
@@ -74,7 +75,7 @@ impl Default for Process {
         Self {
             session: None,
             is_opening: false,
-            lease: LeaseCore::new(DriftBound::default()),
+            lease: Lease::new(DriftBound::default()),
             stream_ms: None,
             cores: BTreeMap::new(),
             handovers: BTreeMap::new(),
@@ -135,7 +136,7 @@ impl Node {
         self.process.stream_ms = None;
     }
 
-    fn core_named(&mut self, name: &GroupName) -> Option<&mut ReplicaCore<Log>> {
+    fn core_named(&mut self, name: &GroupName) -> Option<&mut Replica<Log>> {
         let mut cores = self.process.cores.iter_mut();
         let found = cores.find(|(key, core)| key.name == *name && core.assignment().is_some());
         found.map(|(_, core)| core)
@@ -274,7 +275,7 @@ impl World {
             return;
         }
         process.lag_check_ms = self.now_ms + LAG_CHECK_MS;
-        let reports = (process.cores.values_mut()).filter_map(ReplicaCore::check_followers);
+        let reports = (process.cores.values_mut()).filter_map(Replica::check_followers);
         for report in reports.collect::<Vec<_>>() {
             self.count("reports of lag");
             self.report(index, report);
@@ -476,7 +477,7 @@ impl World {
             }
             Message::Gone => {
                 let mut cores = std::mem::take(&mut process.cores);
-                cores.values_mut().for_each(ReplicaCore::unassign);
+                cores.values_mut().for_each(Replica::unassign);
                 *process = Process {
                     cores,
                     ..Process::default()
@@ -499,7 +500,7 @@ impl World {
                     .entry(shard.clone())
                     .or_insert_with(|| Log::new(data));
                 let core = node.process.cores.entry(shard);
-                let core = core.or_insert_with(|| ReplicaCore::new(node.name.clone(), log.clone()));
+                let core = core.or_insert_with(|| Replica::new(node.name.clone(), log.clone()));
                 core.assign(*assignment).expect(NO_FAULT);
             }
             ReplicaDirective::Delete(shard) => {
@@ -548,7 +549,7 @@ impl World {
             LeaseEvent::Continue { tenure } => {
                 node.core_named(&tenure.group)
                     .into_iter()
-                    .for_each(ReplicaCore::resume);
+                    .for_each(Replica::resume);
                 node.process.handovers.remove(&tenure);
             }
             LeaseEvent::Revoked { tenure } => self.release(index, tenure),
@@ -587,7 +588,7 @@ impl World {
                 _ => {}
             }
         }
-        let (spec, mut reports) = (ContenderSpec::default(), Vec::new());
+        let mut reports = Vec::new();
         let cores = &mut self.nodes[index].process.cores;
         let gives = cores
             .iter()
@@ -602,9 +603,7 @@ impl World {
             }
         }
         for core in cores.values_mut() {
-            reports.extend(std::iter::from_fn(|| {
-                core.next_report(Some(&spec)).expect(NO_FAULT)
-            }));
+            reports.extend(std::iter::from_fn(|| core.next_report().expect(NO_FAULT)));
         }
         reports
             .into_iter()
@@ -620,7 +619,7 @@ impl World {
     fn acknowledge(&mut self, index: usize) {
         let Process { cores, waiting, .. } = &mut self.nodes[index].process;
         waiting.retain(|(shard, at, _)| {
-            cores.get(shard).and_then(ReplicaCore::token) == Some(at.token)
+            cores.get(shard).and_then(|core| core.token()) == Some(at.token)
         });
         let done = waiting.extract_if(.., |(shard, at, _)| {
             cores[&*shard].acknowledged() >= Some(*at)

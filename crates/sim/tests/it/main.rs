@@ -8,4 +8,5 @@ mod planted;
 mod planted_checkers;
 mod scenarios;
 mod stores;
+mod vectors;
 mod worlds;
