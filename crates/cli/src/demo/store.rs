@@ -6,6 +6,7 @@ mod shop;
 mod soak;
 mod stage;
 
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +28,7 @@ use crate::output;
 use crate::signals::StopSignals;
 
 const SHARDS: u32 = 12;
+const TTL: Duration = Duration::from_secs(1);
 /// How long a node may be away before others get its replicas.
 const AWAY_MAX: Duration = Duration::from_secs(3);
 
@@ -36,17 +38,31 @@ pub(crate) struct StoreNodeArgs {
     name: String,
     zone: String,
     directory: PathBuf,
+    /// Becomes this program instead, which then dies with the demo too.
+    #[arg(long)]
+    program: Option<PathBuf>,
 }
 
 impl StoreNodeArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        let journal = self.directory.with_extension("journal");
+        if let Some(program) = &self.program {
+            let error = std::process::Command::new(program)
+                .args([&self.name, &self.zone])
+                .arg(&self.directory)
+                .env("QUORATE_ENDPOINTS", context.endpoints().join(","))
+                .env("STORE_TTL_MS", TTL.as_millis().to_string())
+                .env("STORE_JOURNAL", journal)
+                .exec();
+            return Err(error).with_context(|| format!("run `{}`", program.display()));
+        }
         let options = NodeOptions {
             name: node_name(&self.name)?,
             zone: self.zone.clone(),
             directory: self.directory.clone(),
             endpoints: context.endpoints().to_vec(),
-            ttl: Duration::from_secs(1),
-            journal: Some(self.directory.with_extension("journal")),
+            ttl: TTL,
+            journal: Some(journal),
             rules: Some(self.directory.with_file_name(shop::RULES_FILE)).filter(|it| it.exists()),
         };
         let (stop, mut signals) = (Arc::new(Notify::new()), StopSignals::listen()?);
@@ -66,12 +82,20 @@ pub(super) struct StoreArgs {
     /// `20m`.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     soak: Option<Duration>,
+    /// Soak another store's nodes, such as `sdk/go/examples/store`. They are started as `PROGRAM
+    /// NAME ZONE DIRECTORY`.
+    #[arg(long, value_name = "PROGRAM", requires = "soak", value_parser = program)]
+    node_program: Option<PathBuf>,
     /// Instead, sell on both sides of a partition in the asynchronous mode, and merge the writes.
     #[arg(long, conflicts_with = "soak")]
     shop: bool,
     /// Afterwards, keep everything running until Ctrl-C.
     #[arg(long)]
     keep: bool,
+}
+
+fn program(path: &str) -> Result<PathBuf, String> {
+    std::fs::canonicalize(path).map_err(|error| error.to_string())
 }
 
 impl StoreArgs {
@@ -107,6 +131,7 @@ impl StoreArgs {
             return shop::play(directory).await;
         }
         let mut stage = Stage::start(directory, SHARDS, AWAY_MAX).await?;
+        stage.program = self.node_program.clone();
         for (name, zone) in [("n1", "a"), ("n2", "b"), ("n3", "c"), ("n4", "a")] {
             stage.join(name, zone).await?;
         }

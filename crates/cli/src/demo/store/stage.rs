@@ -34,6 +34,8 @@ pub(super) struct Stage {
     pub(super) nodes: BTreeMap<String, StoreNode>,
     pub(super) cluster: Cluster,
     pub(super) client: Client,
+    /// Runs the nodes instead of the built-in store.
+    pub(super) program: Option<PathBuf>,
 }
 
 impl Stage {
@@ -63,6 +65,7 @@ impl Stage {
             cluster,
             client,
             nodes: BTreeMap::new(),
+            program: None,
         })
     }
 
@@ -78,6 +81,9 @@ impl Stage {
             .args(["__demo-store", name, node.zone])
             .arg(self.directory.join(name))
             .args(["--endpoints", &node.link.endpoints.join(",")]);
+        if let Some(program) = &self.program {
+            command.arg("--program").arg(program);
+        }
         let log = self.directory.join(format!("{name}.log"));
         Process::spawn_logged(&mut command, &log).with_context(|| format!("start node {name}"))
     }
