@@ -85,8 +85,9 @@ func (c *campaign) onEvent(event session.Event) {
 		if isCurrent {
 			c.tenure = nil
 		}
-		// Without a cause, the end was missed during a reconnect.
-		if event.Cause == pb.Cause_CAUSE_DELETED || event.Cause == pb.Cause_CAUSE_UNSPECIFIED {
+		// A deletion ends a tenure with its release, and a Standing names no cause.
+		switch event.Cause {
+		case pb.Cause_CAUSE_DELETED, pb.Cause_CAUSE_RELEASED, pb.Cause_CAUSE_UNSPECIFIED:
 			c.contendAgain()
 		}
 	case event.Kind == lease.Revoked && !isCurrent:
@@ -204,7 +205,7 @@ func (c *campaign) updateCandidacy() {
 
 // contendAgain finds out whether the group still exists, and whether the node may still lead it.
 func (c *campaign) contendAgain() {
-	if c.candidacy == contending && c.tenure == nil && c.wantsToLead() {
+	if c.candidacy != absent && c.tenure == nil && c.wantsToLead() {
 		c.contend()
 	}
 }

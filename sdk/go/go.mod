@@ -3,9 +3,9 @@ module quorate.dev/sdk/go
 go 1.27
 
 require (
-	golang.org/x/sys v0.51.0
-	google.golang.org/grpc v1.86.0
-	google.golang.org/protobuf v1.36.12
+	golang.org/x/sys v0.51.0 // clocks that run during suspend
+	google.golang.org/grpc v1.86.0 // the servers' protocol
+	google.golang.org/protobuf v1.36.12 // its messages
 )
 
 require (

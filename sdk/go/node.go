@@ -206,7 +206,10 @@ func (n *Node) recontend() {
 		}
 		n.locked(func() {
 			for _, c := range n.campaigns {
-				c.contendAgain()
+				// During an outage, the queue of requests must not grow.
+				if c.candidacy == contending {
+					c.contendAgain()
+				}
 			}
 		})
 	}

@@ -127,7 +127,7 @@ func (o *observer) update(group string, state *pb.GroupState) bool {
 		leader.Metadata = state.GetConfiguration().GetMetadata()
 	}
 	before, isKnown := o.tokens[group]
-	if o.tokens[group] = leader.Token; state == nil {
+	if o.tokens[group] = leader.Token; state == nil && !o.isExact {
 		delete(o.tokens, group)
 	}
 	return isKnown && before == leader.Token || o.yield(leader, nil)

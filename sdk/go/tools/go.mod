@@ -10,8 +10,8 @@ tool (
 )
 
 require (
-	github.com/bufbuild/protocompile v0.14.1
-	google.golang.org/protobuf v1.36.12
+	github.com/bufbuild/protocompile v0.14.1 // stands in for protoc
+	google.golang.org/protobuf v1.36.12 // talks to the plugins
 )
 
 require (

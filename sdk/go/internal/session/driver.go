@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"time"
 
 	"quorate.dev/sdk/go/internal/clock"
@@ -102,10 +103,9 @@ func (d *driver) checkHealth() {
 func (d *driver) serve(attached *link) error {
 	d.link, d.up = attached, make(chan *pb.NodeUp, 64)
 	d.unanswered, d.hasAnswered, d.sentSeq, d.resend = nil, false, 0, nil
+	drift := cmp.Or(attached.opened.DriftPpm, new(uint32(driftDefaultPPM)))
 	d.mu.Lock()
-	if d.core.WidenDrift(attached.opened.GetDriftPpm()); attached.opened.DriftPpm == nil {
-		d.core.WidenDrift(driftDefaultPPM)
-	}
+	d.core.WidenDrift(*drift)
 	d.mu.Unlock()
 
 	over := make(chan struct{})
@@ -113,6 +113,11 @@ func (d *driver) serve(attached *link) error {
 	down := make(chan received, 256)
 	go attached.read(down, over)
 	go attached.write(d.up, over)
+	// An answer of the health callback from before the reconnect is outdated.
+	select {
+	case <-d.healthy:
+	default:
+	}
 	d.wantsKeepAlive.raise()
 	d.hasRequests.raise()
 	silence := time.NewTimer(0)
@@ -277,7 +282,8 @@ func (d *driver) onRequestDone(done *pb.RequestDone) error {
 	if decided.kind == closeRequest {
 		return ErrOver
 	}
-	decided.finish(done)
+	// Keep-alives must not wait for the owner's locks.
+	go decided.finish(done)
 	return d.sendRequest()
 }
 
