@@ -206,7 +206,7 @@ final class Contender {
     }
     // The work may have failed because its lease has ended, before the timer has noticed.
     boolean wasStopped = run.shouldStop();
-    boolean wasAsked = run.wasAsked();
+    final boolean wasAsked = run.wasAsked();
     run.markReturned();
     if (thrown != null && !wasStopped) {
       var failure = QuorateException.workFailed(campaign.group, thrown);

@@ -44,6 +44,10 @@ final class Elections implements Session.Owner {
 
   private Session session;
   private ConnectionState state;
+
+  /** A run may have started since all were last told to stop. */
+  private boolean mayHaveRuns;
+
   private long recontendAt;
   private long closeBy = Long.MAX_VALUE;
   private volatile boolean isClosing;
@@ -106,7 +110,9 @@ final class Elections implements Session.Owner {
   }
 
   boolean hasTimeLeft() {
-    return session != null && !loop.isDue(session.lease.validUntil() - settings.margin());
+    boolean isLeft = session != null && !loop.isDue(session.lease.validUntil() - settings.margin());
+    mayHaveRuns |= isLeft;
+    return isLeft;
   }
 
   void stepWhenConfirmed(Contender contender) {
@@ -266,8 +272,6 @@ final class Elections implements Session.Owner {
         state == ConnectionState.CONNECTED || state == ConnectionState.RECONNECTED;
     if (session.isEnded()) {
       session = null;
-      // An end after the last poll has left no events.
-      forAll(Contender::step);
       if (!isClosing && state != null && state != ConnectionState.LOST) {
         enter(ConnectionState.LOST);
       }
@@ -281,9 +285,12 @@ final class Elections implements Session.Owner {
       var waiting = List.copyOf(unconfirmed);
       unconfirmed.clear();
       waiting.forEach(Contender::step);
-    } else if (wasConfirmed && !session.lease.isOver()) {
+    } else if (mayHaveRuns) {
+      mayHaveRuns = false;
       forAll(Contender::stopRun);
-      enter(ConnectionState.SUSPENDED);
+      if (wasConfirmed && !session.lease.isOver()) {
+        enter(ConnectionState.SUSPENDED);
+      }
     }
   }
 

@@ -134,8 +134,10 @@ final class Identity {
   private QuorateException check(Endpoint endpoint, Metadata answer, boolean mustConfirm) {
     if (mustConfirm && !answer.containsKey(HEADER)) {
       return QuorateException.unavailable(
-          "%s does not confirm the cluster's identity: it runs a release before 0.4.0, or a proxy drops the header %s"
-              .formatted(endpoint, HEADER.name()));
+          endpoint
+              + " does not confirm the cluster's identity: it runs a release before 0.4.0, or a"
+              + " proxy drops the header "
+              + HEADER.name());
     }
     String theirs = identityIn(answer);
     expected.compareAndSet(null, theirs);

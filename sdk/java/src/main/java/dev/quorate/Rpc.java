@@ -70,7 +70,7 @@ final class Rpc {
     return ByteString.copyFrom(id);
   }
 
-  private static <Q extends Message, R extends Message> MethodDescriptor<Q, R> method(
+  static <Q extends Message, R extends Message> MethodDescriptor<Q, R> method(
       String name, MethodType type, Q request, R reply) {
     return MethodDescriptor.newBuilder(ProtoUtils.marshaller(request), ProtoUtils.marshaller(reply))
         .setFullMethodName(name)

@@ -74,7 +74,8 @@ final class Tokens {
   private static QuorateException goneBack(long seen) {
     return new QuorateException(
         "tokens-gone-back",
-        "the cluster's tokens have gone back below %s, which this process has seen: restore it again with a higher --epoch"
-            .formatted(Long.toUnsignedString(seen)));
+        "the cluster's tokens have gone back below "
+            + Long.toUnsignedString(seen)
+            + ", which this process has seen: restore it again with a higher --epoch");
   }
 }

@@ -28,7 +28,7 @@ class CampaignTest {
             Events.hold(runs).lead(leadership);
             mayReturn.await();
           });
-      Leadership first = runs.next();
+      final Leadership first = runs.next();
       b.campaign("handover", Events.hold(runs));
       cluster.awaitContender("handover", b.name());
       cluster.cli("group transfer handover --to handover-b --no-wait");
@@ -53,7 +53,7 @@ class CampaignTest {
             Events.hold(runs).lead(leadership);
             mayReturn.await();
           });
-      Leadership first = runs.next();
+      final Leadership first = runs.next();
       b.campaign("abort", Leadership::awaitFinish);
       cluster.awaitContender("abort", b.name());
       cluster.cli("group transfer abort --to abort-b --no-wait");
@@ -151,7 +151,7 @@ class CampaignTest {
     try (var a = cluster.node("warm-a").start();
         var b = cluster.node("warm-b").start()) {
       a.campaign("warm", options, Events.hold(runs));
-      long first = runs.next().token();
+      final long first = runs.next().token();
       b.campaign("warm", options, Events.hold(runs));
       cluster.awaitContender("warm", b.name());
       cluster.cli("node drain warm-a");

@@ -63,7 +63,8 @@ class SessionTest {
     try (var node = cluster.node("revoked").ttl(SHORT).start()) {
       node.campaign("revoked", Events.hold(runs));
       Leadership first = runs.next();
-      cluster.cli("session revoke revoked");
+      var listed = cluster.cli("session list").lines().filter(line -> line.contains("revoked"));
+      cluster.cli("session revoke " + listed.findFirst().orElseThrow().strip().split(" ")[0]);
       assertTrue(runs.next().token() > first.token());
       assertTrue(first.shouldStop());
     }
