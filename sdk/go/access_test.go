@@ -46,7 +46,8 @@ func issue(t *testing.T, name string, issuer *certificate) *certificate {
 		must(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 		return path
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, issuer.template, key.Public(), issuer.key)
+	der, err := x509.CreateCertificate(rand.Reader, template,
+		issuer.template, key.Public(), issuer.key)
 	made.certFile = write("CERTIFICATE", der, err)
 	der, err = x509.MarshalPKCS8PrivateKey(key)
 	made.keyFile = write("PRIVATE KEY", der, err)
@@ -84,7 +85,9 @@ func (w lineWriter) Write(line []byte) (int, error) {
 func TestLoginAndRoles(t *testing.T) {
 	cluster, anonymous := setUp(t)
 	login := func(user, password string) *quorate.Node {
-		options := quorate.ClientOptions{Endpoints: cluster.Endpoints, User: user, Password: password}
+		options := quorate.ClientOptions{
+			Endpoints: cluster.Endpoints, User: user, Password: password,
+		}
 		return newNode(t, newClient(t, options), quorate.NodeOptions{})
 	}
 	for _, user := range []string{"admin", "service", "viewer"} {

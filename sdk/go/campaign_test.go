@@ -202,7 +202,7 @@ func TestReadinessComesBeforeTheWork(t *testing.T) {
 			a.wantNoRun()
 			answers <- nil
 			if got := a.nextRun().Token(); got != token || token <= failed {
-				t.Errorf("it leads under %d, after %d has failed and %d was ready", got, failed, token)
+				t.Errorf("tokens: %d leads, %d has failed, %d was ready", got, failed, token)
 			}
 		})
 	}

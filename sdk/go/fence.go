@@ -8,7 +8,7 @@ import (
 // ErrStaleToken says that a newer leader has written. Do not retry.
 var ErrStaleToken = errors.New("quorate: the fencing token is stale")
 
-// Fence lets only the newest leader of a group write to a resource. The zero value admits any token.
+// Fence lets only the newest leader of a group write to a resource. Its zero value is ready.
 //
 // Call [Fence.Admit] and make the write under one lock. Store Highest with the data, so that the
 // fence survives a restart.

@@ -29,7 +29,7 @@ type NodeOptions struct {
 	Name string
 	// Labels can be required or preferred by groups.
 	Labels map[string]string
-	// TTL is how long the node's groups stay without a leader after it has died. The default is 5 s.
+	// TTL is how long the node keeps its groups after it has died. The default is 5 s.
 	TTL time.Duration
 	// Healthy is asked before each keep-alive. While it returns false or blocks, the node sends
 	// none, so it loses its groups within the TTL.
@@ -45,8 +45,8 @@ type Node struct {
 	cancel  context.CancelFunc
 	leading sync.WaitGroup // The calls of Lead.
 
-	// mu also guards the campaigns. Nothing that may block runs under it, not even a logger, because
-	// the watchdog needs it.
+	// mu also guards the campaigns. Nothing that may block runs under it, not even a logger,
+	// because the watchdog needs it.
 	mu        sync.Mutex
 	err       error            // Why the node has ended.
 	session   *session.Session // Nil between sessions.
@@ -122,7 +122,7 @@ func (n *Node) serve() {
 			return
 		}
 		if n.ctx.Err() == nil {
-			n.client.Logger().Warn("quorate: the session is lost; opening another", "node", n.Name())
+			n.client.Logger().Warn("quorate: replacing a lost session", "node", n.Name())
 		}
 	}
 }

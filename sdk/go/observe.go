@@ -121,7 +121,8 @@ func (o *observer) update(group string, state *pb.GroupState) bool {
 		return true
 	}
 	leader := Leader{Group: group}
-	if phase := state.GetPhase(); phase == pb.Phase_PHASE_ACTIVE || phase == pb.Phase_PHASE_DRAINING {
+	phase := state.GetPhase()
+	if phase == pb.Phase_PHASE_ACTIVE || phase == pb.Phase_PHASE_DRAINING {
 		leader.Node, leader.Token = state.GetNode(), state.GetToken()
 		leader.Endpoints = state.GetConfiguration().GetEndpoints()
 		leader.Metadata = state.GetConfiguration().GetMetadata()

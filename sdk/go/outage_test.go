@@ -17,7 +17,8 @@ func TestWorkStopsBeforeTheLeaseEnds(t *testing.T) {
 	cluster, client := setUp(t)
 	relay := testcluster.NewRelay(t, cluster.Endpoints[0])
 	// A quarter of this TTL is enough for a busy machine.
-	a := lead(t, newNode(t, connect(t, relay.Address), quorate.NodeOptions{TTL: 8 * time.Second}), "g")
+	options := quorate.NodeOptions{TTL: 8 * time.Second}
+	a := lead(t, newNode(t, connect(t, relay.Address), options), "g")
 	first := a.nextRun()
 	b := lead(t, newNode(t, client, quorate.NodeOptions{}), "g")
 	relay.Cut()
@@ -97,7 +98,9 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 		return lead(t, newNode(t, client, quorate.NodeOptions{}), "g").awaitResult()
 	}
 
-	given := quorate.ClientOptions{Endpoints: ours.Endpoints, ClusterIdentity: strings.Repeat("1", 32)}
+	given := quorate.ClientOptions{
+		Endpoints: ours.Endpoints, ClusterIdentity: strings.Repeat("1", 32),
+	}
 	wantCode(t, result(newClient(t, given)), "other-cluster")
 
 	outvoted := connect(t, slices.Concat(other.Endpoints, ours.Endpoints, ours.Endpoints)...)

@@ -135,7 +135,8 @@ func (r *Router) watch(ctx context.Context, client *rpc.Client, set string) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.publish(r.table.Load().routes, fmt.Errorf("quorate: watching the routes of %q: %w", set, err))
+		err = fmt.Errorf("quorate: watching the routes of %q: %w", set, err)
+		r.publish(r.table.Load().routes, err)
 		time.Sleep(pauseTime)
 	}
 }

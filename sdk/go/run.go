@@ -84,7 +84,7 @@ func (n *Node) join(options CampaignOptions, group string, work Work) (*campaign
 		return nil, n.err
 	}
 	if n.campaigns[group] != nil {
-		return nil, fmt.Errorf("quorate: this node already campaigns for %q: use another node", group)
+		return nil, fmt.Errorf("quorate: the node campaigns for %q already: use another", group)
 	}
 	c := &campaign{
 		node: n, group: group, entry: entry, ready: options.Ready, wake: make(chan struct{}, 1),

@@ -13,7 +13,8 @@ import (
 )
 
 func TestSlotOf(t *testing.T) {
-	for key, want := range map[string]uint32{"": 62762, "a": 704, "user/1": 39540, "größe": 48784} {
+	slots := map[string]uint32{"": 62762, "a": 704, "user/1": 39540, "größe": 48784}
+	for key, want := range slots {
 		if got := SlotOf([]byte(key)); got != want {
 			t.Errorf("the slot of %q is %d, want %d", key, got, want)
 		}

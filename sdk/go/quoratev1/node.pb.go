@@ -674,7 +674,7 @@ func (x *Withdraw) GetGroups() []string {
 	return nil
 }
 
-// Reports about tenures. At most 10,000. Each is applied or refused on its own.
+// Reports about tenures. At most 10,000.
 type Reports struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RequestSeq    uint64                 `protobuf:"varint,1,opt,name=request_seq,json=requestSeq,proto3" json:"request_seq,omitempty"`
@@ -1351,7 +1351,8 @@ func (x *Standing) GetReplicas() []*ReplicaOrder {
 	return nil
 }
 
-// The request was applied, except for the refused items of a batch.
+// The request was applied, except for the refused items of a batch. A malformed item is refused as
+// `invalid`.
 type RequestDone struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	RequestSeq uint64                 `protobuf:"varint,1,opt,name=request_seq,json=requestSeq,proto3" json:"request_seq,omitempty"`

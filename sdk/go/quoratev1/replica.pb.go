@@ -23,8 +23,8 @@
 //    an old one's: the servers trust a session's last leader to have every acknowledged write.
 // 3. On `host`, create the copy if it is missing. Each assignment replaces the one before. While
 //    its `standing` is not your copy's id, report `stand`, again every ten seconds if it is
-//    refused. Report it again to change your endpoints or priority. Do not send `Contend` for these
-//    shards.
+//    refused. Report it again to change your endpoints or priority; new endpoints end a tenure that
+//    you hold. Do not send `Contend` for these shards.
 // 4. On `delete`, delete the copy, then report `deleted`. Never delete for another reason: not if a
 //    `Standing` lacks the shard, and not if the servers do not know it. In that case only stop
 //    leading and following.

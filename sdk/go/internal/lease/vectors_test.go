@@ -102,7 +102,9 @@ func apply(t *testing.T, core *Core, step line) (got, want any) {
 			events = append(events,
 				event{polled.Kind, nameOf(polled.Key), polled.Token, polled.Successor})
 		}
-		slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.Tenure, b.Tenure) })
+		slices.SortStableFunc(events, func(a, b event) int {
+			return cmp.Compare(a.Tenure, b.Tenure)
+		})
 		return events, step.Events
 	default:
 		t.Fatalf("unknown op %q", step.Op)
@@ -129,7 +131,7 @@ func nameOf(key Key) string {
 
 func TestVectorsCatchPlantedMistakes(t *testing.T) {
 	for _, mistake := range []struct{ name, file, right, wrong string }{
-		{"counts from the newest keep-alive", "lease.go", "sent + time", "max(sent, c.sent[c.seq]) + time"},
+		{"counts from the newest keep-alive", "lease.go", "sent +", "max(sent, c.sent[c.seq]) +"},
 		{"leaves out the drift", "lease.go", "min(c.driftPPM, million)", "0"},
 		{"extends before the directive", "lease.go", "if needs <= c.processed", "if true"},
 		{"revives a released tenure", "directives.go", "known.stopped,", "false,"},

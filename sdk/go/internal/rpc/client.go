@@ -80,7 +80,7 @@ func (c *Client) Logger() *slog.Logger { return c.options.Logger }
 // Tokens returns the fencing tokens that this client's sessions have seen.
 func (c *Client) Tokens() *Tokens { return &c.tokens }
 
-// Servers returns the number of endpoints. Servers are numbered from 0, and the numbers wrap around.
+// Servers returns the number of endpoints. Their numbers start at 0, and wrap around.
 func (c *Client) Servers() int { return len(c.endpoints) }
 
 // Preferred returns the server that answered last.
@@ -105,7 +105,7 @@ func (c *Client) Call[Reply any](
 ) (Reply, error) {
 	began, retry := time.Now(), c.NewRetry("call")
 	for attempt, server := 0, c.Preferred(); ; attempt, server = attempt+1, server+1 {
-		headers := []string{"quorate-cluster-time-ms", strconv.FormatUint(c.clusterTime.Load(), 10)}
+		headers := []string{clusterTimeHeader, strconv.FormatUint(c.clusterTime.Load(), 10)}
 		if attempt > 0 {
 			age := time.Since(began).Milliseconds()
 			headers = append(headers, "quorate-retry-age-ms", strconv.FormatInt(age, 10))

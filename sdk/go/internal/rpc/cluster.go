@@ -154,7 +154,7 @@ func mostFrequent(counts map[string]int) (string, error) {
 	for identity, count := range counts {
 		if identity != most && count == counts[most] {
 			return "", &Error{Code: "other-cluster", Message: fmt.Sprintf(
-				"the endpoints lead to the clusters %s and %s: correct them, or set ClusterIdentity",
+				"the endpoints mix the clusters %s and %s: correct them, or set ClusterIdentity",
 				most, identity)}
 		}
 	}

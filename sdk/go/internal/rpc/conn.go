@@ -15,7 +15,10 @@ import (
 	pb "quorate.dev/sdk/go/quoratev1"
 )
 
-const loginMethod = "/etcdserverpb.Auth/Authenticate"
+const (
+	loginMethod       = "/etcdserverpb.Auth/Authenticate"
+	clusterTimeHeader = "quorate-cluster-time-ms"
+)
 
 // Conn is a connection to one server. Its calls log in and check the cluster's identity, and fail
 // with an [*Error].
@@ -145,7 +148,7 @@ func (c *Conn) check(identity string, answer metadata.MD, err error) error {
 	if theirs := header(answer, identityHeader); !c.client.cluster.admit(theirs) {
 		return c.classify(&Error{Code: "other-cluster", Message: "its identity is " + theirs})
 	}
-	if now, err := strconv.ParseUint(header(answer, "quorate-cluster-time-ms"), 10, 64); err == nil {
+	if now, err := strconv.ParseUint(header(answer, clusterTimeHeader), 10, 64); err == nil {
 		c.client.clusterTime.Store(now)
 	}
 	if err != nil {

@@ -15,7 +15,8 @@ func TestOnlyTokensFromBeforeTheSessionAreAFloor(t *testing.T) {
 		{9, 9, "a", true},
 		{9, 7, "b", true},
 	} {
-		if err := tokens.Admit(step.floor, step.group, step.token); (err == nil) != step.isAdmitted {
+		err := tokens.Admit(step.floor, step.group, step.token)
+		if (err == nil) != step.isAdmitted {
 			t.Errorf("%+v: %v", step, err)
 		}
 	}

@@ -195,7 +195,8 @@ func (s *Session) resumeRound(first int) (*link, error) {
 		select {
 		case <-time.After(stagger):
 		case result := <-outcomes:
-			if failed++; result.err == nil || endsSession(result.err) || failed == s.client.Servers() {
+			failed++
+			if result.err == nil || endsSession(result.err) || failed == s.client.Servers() {
 				return result.link, result.err
 			}
 		}
@@ -216,7 +217,8 @@ func (s *Session) resumeAt(ctx context.Context, server int) (*link, error) {
 		return nil, err
 	}
 	switch opened := attached.opened; {
-	case !proto.Equal(opened.GetSession(), s.Key()), opened.GetClusterId() != s.opened.GetClusterId():
+	case !proto.Equal(opened.GetSession(), s.Key()),
+		opened.GetClusterId() != s.opened.GetClusterId():
 		err = rpc.Transient(attached.conn.Address() + " has resumed another session")
 	case opened.DriftPpm != nil && opened.GetNode() != s.options.Node.GetName():
 		// Servers that start again from empty disks give out the same keys.

@@ -57,7 +57,8 @@ func NewOptions(
 func CheckName(what, name string) error {
 	isText := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 	if name == "" || len(name) > nameBytesMax || !isText {
-		return fmt.Errorf("the %s name %q must be 1 to %d bytes of UTF-8 without control characters",
+		return fmt.Errorf(
+			"the %s name %q must be 1 to %d bytes of UTF-8 without control characters",
 			what, name, nameBytesMax)
 	}
 	return nil

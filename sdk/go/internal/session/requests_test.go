@@ -25,7 +25,8 @@ func TestBatchesKeepTheOrderWithinAGroup(t *testing.T) {
 			got += fmt.Sprint(":", item.group)
 		}
 	}
-	if want := " contend:sent withdraw:a:b report:a:b contend:a:c withdraw:a contend:large"; got != want {
+	want := " contend:sent withdraw:a:b report:a:b contend:a:c withdraw:a contend:large"
+	if got != want {
 		t.Errorf("\n got %s\nwant %s", got, want)
 	}
 }
