@@ -60,8 +60,8 @@ class Campaign:
             while True:
                 changed = self._changes.next
                 if isinstance(turn := self._take(), Leadership):
-                    with self._running(turn):
-                        yield turn
+                    yield turn
+                    self._after(turn)
                 elif turn and self._ready:
                     with self._preparing(turn) as answers:
                         answers.append(self._ready(turn._token))
@@ -75,8 +75,8 @@ class Campaign:
             while True:
                 changed = self._changes.next
                 if isinstance(turn := self._take(), Leadership):
-                    with self._running(turn):
-                        yield turn
+                    yield turn
+                    self._after(turn)
                 elif turn and self._ready:
                     with self._preparing(turn) as answers:
                         answer = self._ready(turn._token)
@@ -94,7 +94,8 @@ class Campaign:
         self._has_begun = True
         try:
             self._driver.post(partial(self._scheduler.begin, self))
-            yield
+            with self._driver.notifying(self._changes):
+                yield
         finally:
             self._driver.post(partial(self._scheduler.abandon, self))
 
@@ -112,13 +113,7 @@ class Campaign:
                 self._wake()
         return None
 
-    @contextmanager
-    def _running(self, run: Leadership) -> Generator[None]:
-        try:
-            yield
-        finally:
-            # Ctrl-C can strike between entering a block and its first line.
-            run._leave(has_raised=True)
+    def _after(self, run: Leadership) -> None:
         if not run._was_entered:
             raise RuntimeError(f"{run} was not entered; write `with leadership:` in the loop")
         self._wake()

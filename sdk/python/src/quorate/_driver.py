@@ -2,9 +2,10 @@
 
 import asyncio
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Generator
+from contextlib import contextmanager
 
-from quorate._wakeup import PROCESS, Mailbox, Signal
+from quorate._wakeup import PROCESS, Changes, Mailbox, Signal
 
 
 class Driver:
@@ -40,6 +41,15 @@ class Driver:
 
         self.post(start)
         return lambda: self.post(lambda: started[0].cancel())
+
+    @contextmanager
+    def notifying(self, changes: Changes) -> Generator[None]:
+        """Makes the driver's end count as a change, so that nobody waits for it in vain."""
+        self.stopped._listen(changes.notify)
+        try:
+            yield
+        finally:
+            self.stopped._ignore(changes.notify)
 
     def stop(self) -> None:
         self.post(self._loop.stop)

@@ -110,9 +110,23 @@ class Node(Client):
         return super().__enter__()
 
     @override
+    def __exit__(self, *_: object) -> None:
+        try:
+            super().__exit__()
+        finally:
+            self._restore_handlers()
+
+    @override
     async def __aenter__(self) -> Self:
         self._health.loop = asyncio.get_running_loop()
         return await super().__aenter__()
+
+    @override
+    async def __aexit__(self, *_: object) -> None:
+        try:
+            await super().__aexit__()
+        finally:
+            self._restore_handlers()
 
     @override
     def _start(self) -> Driver:
@@ -130,7 +144,6 @@ class Node(Client):
                 driver.stop()
 
         driver.spawn(close)
-        self._restore_handlers()
 
     def _on_signal(self, number: int, _: FrameType | None) -> None:
         self._restore_handlers()

@@ -44,17 +44,17 @@ class Observer:
 
     def __iter__(self) -> Iterator[GroupState]:
         with self._watching() as watch:
-            while step := watch.take():
-                if isinstance(step, _Wait):
-                    step.signal.wait()
+            while (step := watch.take()) is not None:
+                if isinstance(step, Signal):
+                    step.wait()
                 else:
                     yield step
 
     async def __aiter__(self) -> AsyncIterator[GroupState]:
         with self._watching() as watch:
-            while step := watch.take():
-                if isinstance(step, _Wait):
-                    await step.signal
+            while (step := watch.take()) is not None:
+                if isinstance(step, Signal):
+                    await step
                 else:
                     yield step
 
@@ -64,14 +64,10 @@ class Observer:
         watch = _Watch(self._driver, self._prefix, self._is_exact)
         cancel = self._driver.spawn(lambda: watch.run(self._cluster))
         try:
-            yield watch
+            with self._driver.notifying(watch.changes):
+                yield watch
         finally:
             cancel()
-
-
-@dataclass(frozen=True, slots=True)
-class _Wait:
-    signal: Signal
 
 
 class _Watch:
@@ -85,26 +81,24 @@ class _Watch:
         self._known: dict[str, GroupState] = {}
         self._snapshot: dict[str, GroupState] = {}
         self._unseen: OrderedDict[str, GroupState] = OrderedDict()
-        self._changes = Changes()
-        self._is_over = False
+        self.changes = Changes()
         self._error: Error | None = None
 
-    def take(self) -> GroupState | _Wait | None:
-        changed, is_over = self._changes.next, self._is_over
+    def take(self) -> GroupState | Signal | None:
+        """The next state, or what to wait for; None once the client is closed."""
+        changed = self.changes.next
         if self._unseen:
             return self._unseen.popitem(last=False)[1]
         if self._error:
             raise self._error._during(f"observe {self._prefix!r}")
-        return None if is_over or self._driver.stopped.is_set() else _Wait(changed)
+        return None if self._driver.stopped.is_set() else changed
 
     async def run(self, cluster: Cluster) -> None:
         try:
             await follow(cluster, "WatchGroups", WatchItem, _SILENCE_MAX, self)
         except Error as error:
             self._error = error
-        finally:
-            self._is_over = True
-            self._changes.notify()
+            self.changes.notify()
 
     def restart(self) -> WatchGroupsRequest:
         self._snapshot = {}
@@ -143,7 +137,7 @@ class _Watch:
             return
         if self._known.get(state.group) != state:
             self._known[state.group] = self._unseen[state.group] = state
-            self._changes.notify()
+            self.changes.notify()
 
     def _delete(self, group: str) -> None:
         self._update(GroupState(group))

@@ -25,8 +25,8 @@ from quorate.v1.tenure_pb2 import PART_PREPARING
 _TICK = 0.1
 _CONTEND_AGAIN_AFTER = 30.0
 _PAUSE = 1.0
-# After this long, a session that cannot be closed is left to expire.
-_CLOSE_TIMEOUT = 5.0
+# A closing session that gets no answer for this long is left to expire.
+_CLOSE_TIMEOUT = 3.0
 
 
 class Scheduler:
@@ -39,7 +39,13 @@ class Scheduler:
         self._node = node
         self._ttl = ttl
         self._owner = Owner(
-            cluster, Tokens(), health, self._schedule, self._on_refused, self._on_repeat
+            cluster,
+            Tokens(),
+            health,
+            self._schedule,
+            self._on_standing,
+            self._on_refused,
+            self._on_repeat,
         )
         self._creator = GroupCreator(cluster, self._on_created)
         self._session: Session | None = None
@@ -66,7 +72,7 @@ class Scheduler:
             campaign._finish(ValueError(message))
             return
         seat.campaign, seat.is_absent = campaign, False
-        if seat.term and not seat.offer:
+        if seat.term:
             seat.term.is_ready = None
         self._touch(seat)
         if self._sessions is None or self._sessions.done():
@@ -101,11 +107,14 @@ class Scheduler:
         while self._runs or self._dirty:
             self._settled.clear()
             await self._settled.wait()
-        if self._session and self._sessions:
-            self._session.lease.end()
-            self._session.requests.is_closing = True
-            self._session.flush()
-            await asyncio.wait([self._sessions], timeout=_CLOSE_TIMEOUT)
+        if (session := self._session) and self._sessions:
+            session.lease.end()
+            session.requests.is_closing = True
+            session.flush()
+            seq = None
+            while seq != session.requests.seq and not self._sessions.done():
+                seq = session.requests.seq
+                await asyncio.wait([self._sessions], timeout=_CLOSE_TIMEOUT)
 
     async def _keep_session(self) -> None:
         owner = self._owner
@@ -224,7 +233,9 @@ class Scheduler:
                 return
             del self._claim_deadlines[turn]
             seat = self._turns[turn]
-            if self._retract(turn) and seat.campaign:
+            assert seat.offer
+            campaign = seat.offer.campaign
+            if self._retract(turn) and seat.campaign is campaign:
                 seat.is_absent = True
                 log.warning("withdrawing from %r until its campaign's loop goes on", seat.group)
 
@@ -265,6 +276,13 @@ class Scheduler:
         if self._session and (seat := self._seats.get(group)) and seat.contending:
             self._session.requests.contend(seat.contending._entry)
             self._schedule()
+
+    def _on_standing(self) -> None:
+        """Rule 7 of node.proto: repeats the releases of tenures that are still listed."""
+        assert self._session
+        for seat in self._seats.values():
+            if seat.term and seat.term.is_released and seat.term.tenure in self._session.lease.held:
+                self._session.requests.report(seat.term.tenure, "released")
 
     def _on_repeat(self, entry: ContendEntry) -> None:
         self._contend_again(entry.group)

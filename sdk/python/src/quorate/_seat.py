@@ -7,7 +7,7 @@ from quorate._campaign import Campaign
 from quorate._leadership import Leadership, Outcome, Turn
 from quorate._lease import Tenure
 from quorate._session import Session
-from quorate.v1.tenure_pb2 import PART_ACTIVE, PART_PREPARING
+from quorate.v1.tenure_pb2 import PART_ACTIVE, PART_DRAINING, PART_PREPARING, PART_REVOKING
 
 
 @dataclass(slots=True, eq=False)
@@ -104,6 +104,8 @@ class Seat:
             elif not term.has_reported:
                 term.has_reported = True
                 session.requests.report(term.tenure, "ready" if is_ready else "failed")
+        elif held.part not in (PART_ACTIVE, PART_DRAINING, PART_REVOKING):
+            return None
         elif held.part != PART_ACTIVE or is_ready is False or session.lease.is_stopped(term.tenure):
             term.is_released = True
             session.lease.release(term.tenure)

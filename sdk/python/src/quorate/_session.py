@@ -1,6 +1,7 @@
 """One session, over one stream after another: keep-alives, directives and requests."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -18,6 +19,11 @@ _DRIFT_PPM_DEFAULT = 10_000
 _INTERVAL_MAX = 4.0
 _SILENCE_MIN = 0.2
 _REPEAT_AFTER = 0.05
+# gRPC for Python takes as long for one message as a `Standing` does for some 20 tenures. So after
+# this many directives, at a rate that suggests a backlog, resuming is the faster way to the rest.
+_BURST_MIN = 100
+_TENURES_PER_MESSAGE = 20
+_BURST_RATE = 1_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +35,7 @@ class Owner:
     health: Health
     # The lease has had input, or a request was answered.
     on_change: Callable[[], None]
+    on_standing: Callable[[], None]
     on_refused: Callable[[ContendEntry, Error], None]
     # The entry was not at fault.
     on_repeat: Callable[[ContendEntry], None]
@@ -84,6 +91,7 @@ class Session:
             self._link.call.close()
 
     async def _serve(self) -> None:
+        """Uses the stream. Returns to have it replaced, and raises if it breaks."""
         link = self._link
         assert link
         keep_alives = asyncio.create_task(self._keep_alive(link))
@@ -96,6 +104,8 @@ class Session:
                     for message in link.call.arrived():
                         self._on_message(link, message)
                     self._owner.on_change()
+                    if link.is_flooded(len(self.lease.held)):
+                        return
         except TimeoutError:
             raise Error("unreachable", f"{link.call.address} answers no keep-alives") from None
         finally:
@@ -133,6 +143,7 @@ class Session:
                 if (kind := directive.WhichOneof("kind")) in ("activate", "prepare", "poll"):
                     self._owner.tokens.admit(directive.tenure.group, getattr(directive, kind).token)
                 self.lease.on_directive(directive)
+                link.burst += 1
             case "kept_alive":
                 self.lease.on_kept_alive(message.kept_alive)
                 self._on_answer(link, message.kept_alive.seq)
@@ -142,6 +153,7 @@ class Session:
                     if listed.token:
                         self._owner.tokens.admit(listed.tenure.group, listed.token)
                 self.lease.on_standing(message.standing)
+                self._owner.on_standing()
             case "replica_directive":
                 self.lease.on_other_directive(message.replica_directive.seq)
             case "request_done":
@@ -205,6 +217,16 @@ class _Link:
         self.unanswered: dict[int, float] = {}
         self.has_answered = False
         self.silence = asyncio.timeout(None)
+        # The directives since `_burst_began`.
+        self.burst = 0
+        self._burst_began = 0.0
+
+    def is_flooded(self, tenures: int) -> bool:
+        limit, now = max(_BURST_MIN, tenures // _TENURES_PER_MESSAGE), time.monotonic()
+        if now - self._burst_began > limit / _BURST_RATE:
+            self.burst, self._burst_began = 0, now
+        # Each stream renews the lease at least once.
+        return self.burst >= limit and self.has_answered
 
     def break_at(self, when: float | None) -> None:
         if not self.silence.expired():

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from functools import partial
+from queue import Empty, SimpleQueue
 
 
 class _Process:
@@ -84,12 +85,15 @@ class Signal:
     def wait(self, timeout: float | None = None) -> bool:
         """Blocks until it happens, or for `timeout` seconds. Returns `is_set()`."""
         if not self.is_set():
-            event = threading.Event()
-            self._listen(event.set)
+            # Unlike `threading.Event`, this queue is safe to fill from a signal handler.
+            woken: SimpleQueue[None] = SimpleQueue()
+            listener = partial(woken.put, None)
+            self._listen(listener)
             try:
-                event.wait(timeout)
+                with suppress(Empty):
+                    woken.get(timeout=None if timeout is None else max(timeout, 0))
             finally:
-                self._listeners.discard(event.set)
+                self._ignore(listener)
         return self.is_set()
 
     async def wait_async(self, timeout: float | None = None) -> bool:
@@ -105,7 +109,7 @@ class Signal:
         try:
             await woken
         finally:
-            self._listeners.discard(listener)
+            self._ignore(listener)
             if timer:
                 timer.cancel()
         return self.is_set()
@@ -122,6 +126,9 @@ class Signal:
         self._listeners.add(listener)
         if self.is_set():
             listener()
+
+    def _ignore(self, listener: Callable[[], object]) -> None:
+        self._listeners.discard(listener)
 
     def _set(self) -> None:
         if not self.is_set():

@@ -1,1 +1,1 @@
-"""Generated from proto/quorate/v1 by `run generate`."""
+"""Generated from proto/quorate/v1 by sdk/python/run."""
