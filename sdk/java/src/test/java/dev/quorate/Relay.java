@@ -27,6 +27,10 @@ final class Relay implements AutoCloseable {
     return Client.builder().endpoints(endpoint()).build();
   }
 
+  boolean isInUse() {
+    return sockets.stream().anyMatch(socket -> !socket.isClosed());
+  }
+
   void cut() {
     isCut = true;
   }
@@ -55,13 +59,20 @@ final class Relay implements AutoCloseable {
       try {
         Socket client = listener.accept();
         sockets.add(client);
-        var server = new Socket(InetAddress.getLoopbackAddress(), port);
-        sockets.add(server);
-        Thread.ofPlatform().daemon().start(() -> copy(client, server));
-        Thread.ofPlatform().daemon().start(() -> copy(server, client));
+        Thread.ofPlatform().daemon().start(() -> serve(client));
       } catch (IOException _) {
         // The client tries again.
       }
+    }
+  }
+
+  private void serve(Socket client) {
+    try (client;
+        var server = new Socket(InetAddress.getLoopbackAddress(), port)) {
+      Thread.ofPlatform().daemon().start(() -> copy(server, client));
+      copy(client, server);
+    } catch (IOException _) {
+      // The server is down.
     }
   }
 

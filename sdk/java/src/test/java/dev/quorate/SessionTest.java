@@ -7,8 +7,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -114,21 +117,38 @@ class SessionTest {
   @Test
   void keepsLeadingWhileServersAreFrozenAndKilled(@TempDir Path folder) throws Exception {
     try (var own = Cluster.start(folder, 3);
-        var node = own.node("a").ttl(Duration.ofSeconds(12)).start()) {
-      node.campaign("g", Events.hold(runs));
-      Leadership leadership = runs.next();
-      int frozen = node.client().servers.preferred();
-      own.signal(frozen, "STOP");
-      Events.until(() -> node.client().servers.preferred() != frozen);
-      Events.awaitKeepAlive(leadership);
-      own.signal(frozen, "CONT");
+        var first = new Relay(own.endpoints.get(0));
+        var second = new Relay(own.endpoints.get(1));
+        var third = new Relay(own.endpoints.get(2))) {
+      var relays = List.of(first, second, third);
+      var client =
+          Client.builder().endpoints(first.endpoint(), second.endpoint(), third.endpoint());
+      try (var node = own.node("a").client(client.build()).ttl(Duration.ofSeconds(12)).start()) {
+        node.campaign("g", Events.hold(runs));
+        final Leadership leadership = runs.next();
+        int frozen = serverInUse(relays, -1);
+        own.signal(frozen, "STOP");
+        serverInUse(relays, frozen);
+        Events.awaitKeepAlive(leadership);
+        own.signal(frozen, "CONT");
 
-      int killed = node.client().servers.preferred();
-      own.signal(killed, "KILL");
-      Events.until(() -> node.client().servers.preferred() != killed);
-      Events.awaitKeepAlive(leadership);
-      assertTrue(leadership.shouldContinue());
+        own.signal(serverInUse(relays, -1), "KILL");
+        Events.awaitKeepAlive(leadership);
+        assertTrue(leadership.shouldContinue());
+      }
     }
+  }
+
+  /** Waits until only one server has a connection, and it is not the given one. */
+  private static int serverInUse(List<Relay> relays, int except) throws Exception {
+    var used = new ArrayList<Integer>();
+    Events.until(
+        () -> {
+          used.clear();
+          IntStream.range(0, relays.size()).filter(i -> relays.get(i).isInUse()).forEach(used::add);
+          return used.size() == 1 && used.getFirst() != except;
+        });
+    return used.getFirst();
   }
 
   @Test
