@@ -174,3 +174,23 @@ fn nodes_that_are_pointed_at_another_cluster_delete_nothing() {
     });
     assert!(before.iter().all(|file| files(&disk).contains(file)));
 }
+
+#[test]
+fn set_with_fixed_slots_is_split_only_after_a_change() {
+    let store = Store::start(&["a1", "b1"]);
+    let is_whole = |count| move |shards: &[Value]| shards.len() == count;
+    store.shards("change store --fixed-slots --yes").ok();
+    store.until("the change is placed", is_whole(4));
+    for order in ["split store/0000 --yes", "merge store/0000 --yes"] {
+        let refused = store.shards(order);
+        assert!(
+            refused.err.contains("--fixed-slots=false"),
+            "{}",
+            refused.err
+        );
+    }
+    store.shards("change store --fixed-slots=false --yes").ok();
+    store.until("the change is placed", is_whole(4));
+    store.shards("split store/0000 --yes").ok();
+    store.until("it is split", is_whole(5));
+}

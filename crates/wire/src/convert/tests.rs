@@ -15,6 +15,7 @@ use super::*;
 use crate::ProofKeys;
 use crate::api::*;
 
+mod polls;
 mod shards;
 
 fn name(name: &str) -> GroupName {
