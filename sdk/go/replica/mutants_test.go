@@ -30,15 +30,15 @@ var commonMistakes = []mistake{
 	{"merged keys pass for garbage", "core.go", "c.lead.token == c.filled", "false"},
 	{"a split skips an absent member", "giving.go", "len(joined) == all", "true"},
 	{"a silent follower does not lag", "lag.go", "f.isLagging || f.waited >= lagChecks", "false"},
-}
-
-// rareMistakes must fail the tests in core_test.go.
-var rareMistakes = []mistake{
 	{"a fenced copy leads", "core.go", "leader.GetToken() == c.fence", "true"},
 	{"an emptied copy leads", "core.go", "hasMember(assignment.GetSet(), c.member)", "true"},
 	{"a split skips a slow member", "giving.go", "slices.ContainsFunc(joined, lacksKeys)", "false"},
 	{"any tenure takes slots", "giving.go", "receiver.token() != order.GetToken()", "false"},
 	{"unsafe writes move", "giving.go", "c.acknowledged().Compare(giving.source) >= 0", "true"},
+}
+
+// rareMistakes must fail the tests in core_test.go.
+var rareMistakes = []mistake{
 	{"a slow copy is given up", "giving.go", "max(g.stalledSince-g.began, stallMin)", "stallMin"},
 }
 

@@ -4,6 +4,7 @@
 //! The simulator supplies only inputs. Results always come from a replay of the written lines, so
 //! that a line holds all that its results depend on.
 
+mod hindrance;
 mod json;
 mod lease;
 mod replica;
@@ -31,14 +32,20 @@ fn path(name: &str) -> PathBuf {
     vectors.join(name)
 }
 
+/// A line without its results.
+fn inputs<R: Replay>(line: &Value) -> Value {
+    let mut line = line.clone();
+    let fields = line.as_object_mut().unwrap();
+    fields.retain(|name, _| !R::RESULTS.contains(&name.as_str()));
+    line
+}
+
 fn replay<R: Replay>(name: &str) {
     let (text, mut replay) = (std::fs::read_to_string(path(name)).unwrap(), R::default());
     assert!(text.lines().count() > 1_000);
     for (number, text) in (1..).zip(text.lines()) {
         let expected: Value = serde_json::from_str(text).unwrap();
-        let mut line = expected.clone();
-        let fields = line.as_object_mut().unwrap();
-        fields.retain(|name, _| !R::RESULTS.contains(&name.as_str()));
+        let mut line = inputs::<R>(&expected);
         replay.step(&mut line);
         assert_eq!(line, expected, "{name}, line {number}");
     }
@@ -52,6 +59,38 @@ fn lease_core_answers_as_the_vectors_say() {
 #[test]
 fn replica_core_answers_as_the_vectors_say() {
     replay::<replica::Copies>("replica.jsonl");
+}
+
+/// The mistakes are planted where the core's inputs enter it.
+#[test]
+fn lease_vectors_catch_planted_mistakes() {
+    let text = std::fs::read_to_string(path("lease.jsonl")).unwrap();
+    type Plant = fn(&mut Value);
+    let mistakes: [(&str, Plant); 3] = [
+        ("no drift", |line| line["drift_ppm"] = 0.into()),
+        ("extends before its directives", |line| {
+            if let Some(seq) = line.pointer_mut("/message/keptAlive/directiveSeq") {
+                *seq = 0.into();
+            }
+        }),
+        ("believes after a release", |line| {
+            if let Some(group) = line.pointer_mut("/tenure/group") {
+                *group = "another".into();
+            }
+        }),
+    ];
+    for (name, plant) in mistakes {
+        let (mut sound, mut mistaken) = <(lease::Session, lease::Session)>::default();
+        let is_caught = text.lines().any(|text| {
+            let mut expected = inputs::<lease::Session>(&serde_json::from_str(text).unwrap());
+            let mut line = expected.clone();
+            plant(&mut line);
+            sound.step(&mut expected);
+            mistaken.step(&mut line);
+            line["state"] != expected["state"]
+        });
+        assert!(is_caught, "{name}");
+    }
 }
 
 #[test]
@@ -73,5 +112,5 @@ fn write_vectors() {
         replicas.extend(replica::traces(&name, &inputs.replicas));
     }
     std::fs::write(path("lease.jsonl"), select::text(leases, 700_000)).unwrap();
-    std::fs::write(path("replica.jsonl"), select::text(replicas, 900_000)).unwrap();
+    std::fs::write(path("replica.jsonl"), select::text(replicas, 1_200_000)).unwrap();
 }

@@ -13,12 +13,15 @@ use quorate_wire::api::{ReportReplicas, SessionDown};
 use serde_json::{Value, json};
 
 use super::Replay;
+use super::hindrance::Hindrance;
 use super::json::*;
 use super::select::Trace;
 
 const NODE_DOWN: &str = "quorate.v1.NodeDown";
 /// Later lines of a trace are left out.
 const LINES_MAX: usize = 700;
+/// For how many calls a split or merge that gets no further is of interest.
+const REPEATS_MAX: usize = 12;
 
 /// A log without contents.
 #[derive(Debug)]
@@ -237,19 +240,76 @@ fn situation(line: &Value, before: &Value, (core, after): &(ReplicaCore<Log>, Va
     )
 }
 
+/// How far a split or merge is, as the lines show it.
+#[derive(Default)]
+struct Giving {
+    /// The last position of each follower, by its leader's copy and its node.
+    followers: BTreeMap<(u64, String), DataPosition>,
+    facts: String,
+    /// For how many gives the facts have been the same.
+    repeats: usize,
+}
+
+impl Giving {
+    fn note(&mut self, line: &Value, copies: &Copies) {
+        let copy = number(&line["copy"]);
+        if line["op"] == "note_follower" {
+            let follower = (copy, line["member"]["node"].to_string());
+            self.followers
+                .insert(follower, to_position(&line["position"]));
+        } else if line["op"] == "give" {
+            let to = number(&line["receiver"]);
+            let (giver, receiver) = (&copies.0[&copy].0, &copies.0[&to].0);
+            let is_safe =
+                |core: &ReplicaCore<Log>| core.acknowledged() == Some(core.log().position);
+            let end = receiver.log().position;
+            let followers = self.followers.iter().filter(|((of, _), _)| *of == to);
+            let joined = Vec::from_iter(followers.filter(|(_, at)| at.token == end.token));
+            let facts = format!(
+                "{:?} {} {} {} {}",
+                receiver.assignment().map(|it| it.set.members.len()),
+                is_safe(giver),
+                is_safe(receiver),
+                joined.len(),
+                joined.iter().filter(|(_, at)| **at >= end).count(),
+            );
+            self.repeats = (self.repeats + 1).min(REPEATS_MAX) * usize::from(facts == self.facts);
+            self.facts = facts;
+        }
+    }
+}
+
 /// Leaves out lines that change nothing, except the first of each op since the last change.
-fn trace(name: String, lines: impl Iterator<Item = Value>) -> Trace {
+fn trace(name: &str, lines: Vec<Value>, hindrance: Hindrance) -> Trace {
+    let name = format!("{name}, hindrance: {hindrance:?}");
     let (mut copies, mut trace) = (Copies::default(), Trace::default());
     trace.push(&json!({"op": "new", "name": name}), String::new());
-    let (mut idle, mut count) = (BTreeSet::new(), 0);
-    for mut line in lines {
+    let (mut idle, mut count, mut giving) = (BTreeSet::new(), 0, Giving::default());
+    for mut line in hindrance.apply(lines) {
         let copy = number(&line["copy"]);
         let show = |copies: &Copies| copies.0.get(&copy).map(|(core, _)| format!("{core:?}"));
         let before = copies.0.get(&copy).map(|(_, state)| state.clone());
         let inside = show(&copies);
         copies.step(&mut line);
         let is_idle = inside == show(&copies);
-        let situation = situation(&line, &before.unwrap_or_default(), &copies.0[&copy]);
+        let mut situation = situation(&line, &before.unwrap_or_default(), &copies.0[&copy]);
+        // A hindrance shows in what does not happen.
+        let own = copies.0[&copy].0.member().node.as_str();
+        giving.note(&line, &copies);
+        if line["op"] == "give"
+            || line["op"] == "next_report" && copies.0[&copy].0.receiver().is_some()
+        {
+            situation += &format!(
+                " {:?} {} {}",
+                hindrance == Hindrance::ReceiverIsSlow,
+                giving.facts,
+                giving.repeats
+            );
+        } else if line["assignment"]["leader"]["node"] == own
+            && Hindrance::OF_ANY_COPY.contains(&hindrance)
+        {
+            situation += &format!(" {hindrance:?} as the leader");
+        }
         // Reports follow from changes of members and slots, so each step of those counts.
         let is_changing = copies.0[&copy]
             .0
@@ -290,7 +350,15 @@ pub(super) fn traces(run: &str, inputs: &[(usize, ReplicaInput)]) -> Vec<Trace> 
                 .then(|| json!({"op": "take_progress", "copy": copy + 1}));
             [Some(line_of(*copy, input.clone())), progress]
         });
-        trace(format!("{run}, copy {number}"), lines.flatten())
+        let (name, lines) = (
+            format!("{run}, copy {number}"),
+            Vec::from_iter(lines.flatten()),
+        );
+        let hindrances = match copies.len() {
+            1 => Hindrance::OF_ANY_COPY,
+            _ => Hindrance::OF_GIVERS,
+        };
+        (hindrances.iter()).map(move |hindrance| trace(&name, lines.clone(), *hindrance))
     };
-    receivers.values().enumerate().map(of_copies).collect()
+    receivers.values().enumerate().flat_map(of_copies).collect()
 }
