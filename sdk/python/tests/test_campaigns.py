@@ -95,6 +95,17 @@ def test_a_loop_that_stays_away_is_withdrawn_until_it_returns(servers: Servers, 
             assert second.token > first.token
 
 
+def test_a_node_holds_no_tenure_while_a_run_outlives_its_own(servers: Servers, group: str) -> None:
+    with Node(servers.endpoints, ttl=1) as node:
+        runs = iter(node.campaign(group))
+        with next(runs) as first:
+            servers.run("group", "transfer", group, "--force", "--no-wait")
+            # The only contender is elected again as soon as its lease is waited out.
+            until(lambda: not contenders(servers, group))
+        with next(runs) as second:
+            assert second.token > first.token
+
+
 def test_a_leadership_must_be_entered(node: Node, group: str) -> None:
     runs = iter(node.campaign(group))
     with pytest.raises(RuntimeError, match="with leadership"):

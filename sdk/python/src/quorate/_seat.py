@@ -76,7 +76,9 @@ class Seat:
                 now.session.requests.withdraw(self.group)
         if self.offer and isinstance(self.offer.turn, Leadership):
             self._signal(now, self.offer, self.offer.turn)
-        elif now.session and self.term and not self.term.is_released:
+            if not is_outlived:
+                return None
+        if now.session and self.term and not self.term.is_released:
             return self._hold(now, now.session, self.term, wanted)
         return None
 
