@@ -75,6 +75,18 @@ fn sending<'a, Q: Clone + Send + Sync + 'a, T: Send + 'static>(
     })
 }
 
+/// The comma-separated endpoints in `QUORATE_ENDPOINTS`, or else that of `quorate dev`.
+#[must_use]
+pub fn default_endpoints() -> Vec<String> {
+    let listed = std::env::var("QUORATE_ENDPOINTS").unwrap_or_default();
+    let listed = listed.split(',').map(str::trim).filter(|it| !it.is_empty());
+    let mut endpoints: Vec<_> = listed.map(str::to_owned).collect();
+    if endpoints.is_empty() {
+        endpoints.push("http://127.0.0.1:2379".to_owned());
+    }
+    endpoints
+}
+
 /// How to reach the cluster.
 #[derive(Clone)]
 pub struct ClientOptions {

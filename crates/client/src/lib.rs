@@ -1,7 +1,9 @@
 //! The SDK of Quorate: sessions, contending, leadership checks, watches, administration.
 //!
-//! A node of a service opens one [`Session`], contends for any number of groups, and follows one
-//! stream of [`SessionEvent`]s. Before each act as a leader it calls [`Leadership::check`], and it
+//! Start with [`Node::lead`], which runs your work while this process leads a group.
+//!
+//! Below it is the [`Session`], for a process that answers polls or declines handovers itself. It
+//! contends for any number of groups, and follows one stream of [`SessionEvent`]s. Before each act as a leader it calls [`Leadership::check`], and it
 //! sends [`Leadership::fencing_token`] along:
 //!
 //! ```no_run
@@ -41,6 +43,8 @@ mod backoff;
 mod client;
 mod clock;
 mod deadline;
+// It keeps its files private by their modes.
+#[cfg(unix)]
 pub mod divergence;
 mod erased;
 mod error;
@@ -51,6 +55,7 @@ pub mod kv;
 mod leadership;
 pub mod lease;
 mod login;
+mod node;
 pub mod replica;
 mod router;
 mod session;
@@ -59,13 +64,14 @@ mod steps;
 mod tokens;
 mod watch;
 
-pub use client::{Client, ClientOptions, TlsFiles};
+pub use client::{Client, ClientOptions, TlsFiles, default_endpoints};
 pub use clock::now as boot_time;
 pub use error::{Error, ErrorKind};
 pub use fence::{Fence, FenceError};
 pub use kv::{KeyRange, Kv, Lock, Read};
 pub use leadership::{Leadership, Reported};
 pub use lease::LostCause;
+pub use node::{CampaignOptions, Node, NodeOptions, Prepare, Run};
 pub use quorate_types::{
     Assignment, ClusterIdentity, ClusterMode, DataId, DataPosition, DriftBound, EPHEMERAL_LABEL,
     FencingToken, GroupName, HostedShard, Lag, MaintenanceWindow, Member, NameError, NodeHealth,
@@ -94,6 +100,7 @@ pub use watch::{GroupWatch, WatchEvent};
 
 /// Compiles the samples of the manual.
 #[cfg(doctest)]
+#[doc = include_str!("../../../README.md")]
 #[doc = include_str!("../../../docs/guides/sdk.md")]
 #[doc = include_str!("../../../docs/guides/shards.md")]
 #[doc = include_str!("../../../docs/guides/replica-sets.md")]

@@ -28,7 +28,7 @@ use requests::{Refused, Work};
 pub(crate) use shared::Shared;
 
 /// Most groups, and roughly most bytes, in one request to contend. Longer lists are split.
-const CONTEND_MAX: usize = 1_000;
+pub(crate) const CONTEND_MAX: usize = 1_000;
 const CONTEND_BYTES_MAX: usize = 1024 * 1024;
 const _: () = assert!(CONTEND_MAX <= BATCH_MAX);
 
@@ -238,15 +238,7 @@ impl Session {
     ) -> Result<Contention, Error> {
         let mut batches: Vec<(usize, Vec<(GroupName, ContenderSpec)>)> = Vec::new();
         for (group, spec) in entries {
-            let configuration = &spec.configuration;
-            let endpoints = configuration.endpoints.iter().map(String::len);
-            let metadata = configuration
-                .metadata
-                .iter()
-                .map(|(key, value)| key.len() + value.len());
-            let size = group.as_str().len()
-                + endpoints.chain(metadata).map(|len| len + 8).sum::<usize>()
-                + 32;
+            let size = entry_bytes(&group, &spec);
             match batches.last_mut() {
                 Some((bytes, batch))
                     if *bytes + size <= CONTEND_BYTES_MAX && batch.len() < CONTEND_MAX =>
@@ -447,6 +439,37 @@ impl Session {
         Err(Error::new(ErrorKind::Unknown, what))
     }
 
+    /// Queues a request to contend at once, so that it keeps its place among later ones.
+    pub(crate) fn queue_contend(
+        &self,
+        group: GroupName,
+        spec: ContenderSpec,
+    ) -> impl Future<Output = Result<(), Error>> + use<> {
+        let (waiter, decided) = oneshot::channel();
+        // If the session is over, the waiter is dropped, which says so.
+        drop(self.push(Work::Contend {
+            bytes: entry_bytes(&group, &spec),
+            entries: vec![(group.clone(), spec)],
+            waiter,
+        }));
+        async move {
+            let what = || format!("contend for group {group:?}");
+            let over = |_| Error::new(ErrorKind::SessionLost, what());
+            match decided.await.map_err(over)??.pop() {
+                Some((_, refusal)) => Err(Error::api(what(), refusal)),
+                None => Ok(()),
+            }
+        }
+    }
+
+    /// Queues a withdrawal at once. It is sent until it is decided, or the session is over.
+    pub(crate) fn queue_withdraw(&self, groups: &[GroupName]) {
+        for groups in groups.chunks(CONTEND_MAX) {
+            let (groups, (waiter, _)) = (groups.to_vec(), oneshot::channel());
+            drop(self.push(Work::Withdraw { groups, waiter }));
+        }
+    }
+
     fn push(&self, work: Work) -> Result<(), Error> {
         let over = || format!("session {} is over", self.key().id);
         (self.work.send(work)).map_err(|_| Error::new(ErrorKind::SessionLost, over()))
@@ -462,6 +485,14 @@ impl Session {
             Err(Error::new(ErrorKind::SessionLost, what))
         })
     }
+}
+
+/// About how long an entry of a request to contend is.
+fn entry_bytes(group: &GroupName, spec: &ContenderSpec) -> usize {
+    let configuration = &spec.configuration;
+    let endpoints = configuration.endpoints.iter().map(String::len);
+    let metadata = (configuration.metadata.iter()).map(|(key, value)| key.len() + value.len());
+    group.as_str().len() + endpoints.chain(metadata).map(|len| len + 8).sum::<usize>() + 32
 }
 
 /// The timer instant for a reading of the boot-time clock.

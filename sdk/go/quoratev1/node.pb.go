@@ -66,7 +66,7 @@
 //    outlives an outage of the servers. A `RequestDone` with `unknown-session` also means rule 6.
 // 12. After `Resume`, compare the `session`, `cluster_id` and `node` of `Opened` with your own.
 //    Another `session` or `cluster_id`: try another server. Another `node`: rule 6.
-// 13. Remember the highest token that the process has seen. If a later session is `created` below
+// 13. Remember the highest token that the client has seen. If a later session is `created` below
 //    it, or is given a token below one that the group had before that session was opened, the
 //    cluster was restored with an old epoch. Do not lead.
 //

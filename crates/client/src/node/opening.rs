@@ -1,0 +1,45 @@
+//! Opens a node's next session, however long the servers are away.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::client::Client;
+use crate::error::{Error, ErrorKind};
+use crate::session::{Session, SessionEvents, SessionOptions};
+
+/// One attempt; a little longer than the session gives one server.
+const ATTEMPT: Duration = Duration::from_secs(4);
+/// How long the name may be in use, unless three TTLs are longer.
+const NAME_WAIT_MIN: Duration = Duration::from_secs(15);
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+const HEALTH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Fails only for a refusal that waiting cannot cure.
+pub(super) async fn open(
+    client: Client,
+    mut options: SessionOptions,
+) -> Result<(Session, SessionEvents), Error> {
+    options.open_timeout = ATTEMPT;
+    let mut name_wait = NAME_WAIT_MIN.max(options.ttl.saturating_mul(3));
+    let mut warn_at = Instant::now();
+    loop {
+        while !(options.health)() {
+            sleep(HEALTH_INTERVAL).await;
+        }
+        let error = match client.open_session(options.clone()).await {
+            Ok(opened) => return Ok(opened),
+            Err(error) => error,
+        };
+        match error.kind() {
+            // The node's last session may have yet to expire.
+            ErrorKind::Conflict if name_wait > ATTEMPT => name_wait -= ATTEMPT,
+            ErrorKind::Retry | ErrorKind::Unknown => client.pass_over(client.preferred()),
+            _ => return Err(error),
+        }
+        if Instant::now() >= warn_at {
+            warn_at = Instant::now() + WARNING_INTERVAL;
+            tracing::warn!(target: "quorate_client::unreachable", error = error.as_logged(), "this node has no session; still trying");
+        }
+    }
+}
