@@ -7,6 +7,7 @@ mod etcd_diff;
 mod nettest;
 mod programs;
 mod rolling_restart;
+mod sdks;
 mod upgrade;
 mod zookeeper_diff;
 
@@ -21,6 +22,7 @@ enum Trial {
     EtcdDiff(etcd_diff::Options),
     Nettest(nettest::Options),
     RollingRestart(rolling_restart::Options),
+    Sdks(sdks::Options),
     Upgrade(upgrade::Options),
     ZookeeperDiff(zookeeper_diff::Options),
 }
@@ -35,6 +37,7 @@ fn main() -> ExitCode {
         Trial::EtcdDiff(options) => etcd_diff::run(&options),
         Trial::Nettest(options) => nettest::run(&options),
         Trial::RollingRestart(options) => rolling_restart::run(&options),
+        Trial::Sdks(options) => sdks::run(&options),
         Trial::Upgrade(options) => upgrade::run(&options),
         Trial::ZookeeperDiff(options) => zookeeper_diff::run(&options),
     };

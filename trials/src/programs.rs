@@ -21,13 +21,26 @@ pub(crate) fn quorate(named: Option<&Path>, profile: &str) -> anyhow::Result<Pat
         // Absolute, because servers start in other folders.
         return std::fs::canonicalize(path).with_context(|| format!("look for {}", path.display()));
     }
+    build(&root(), &target()?, profile)
+}
+
+/// The target directory in which this program was built.
+fn target() -> anyhow::Result<PathBuf> {
     let this = std::env::current_exe().context("find this program")?;
-    let target = this.ancestors().nth(2);
-    build(
-        &root(),
-        target.context("this program is not in a target directory")?,
-        profile,
-    )
+    let target = this.ancestors().nth(2).map(Path::to_owned);
+    target.context("this program is not in a target directory")
+}
+
+/// A release build of an example of this tree.
+pub(crate) fn example(package: &str, name: &str) -> anyhow::Result<PathBuf> {
+    let (mut command, target) = (Command::new("cargo"), target()?);
+    command
+        .args(["build", "--locked", "--release"])
+        .args(["--package", package, "--example", name])
+        .env("CARGO_TARGET_DIR", &target)
+        .current_dir(root());
+    run(&mut command)?;
+    Ok(target.join("release/examples").join(name))
 }
 
 /// Builds `quorate` from a source tree.

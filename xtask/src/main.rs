@@ -50,6 +50,9 @@ enum Task {
     /// Restarts three servers in turn under load, beside etcd, and counts failed calls.
     #[command(disable_help_flag = true)]
     RollingRestart(Trial),
+    /// Runs nodes in Rust, Go, Java and Python in the same groups through faults, or times them.
+    #[command(disable_help_flag = true)]
+    Sdks(Trial),
     /// Upgrades a cluster from the released program to this one and back, under load.
     #[command(disable_help_flag = true)]
     Upgrade(Trial),
@@ -93,6 +96,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::ZookeeperDiff(trial) => try_servers("zookeeper-diff", &trial),
         Task::Nettest(trial) => try_servers("nettest", &trial),
         Task::RollingRestart(trial) => try_servers("rolling-restart", &trial),
+        Task::Sdks(trial) => try_servers("sdks", &trial),
         Task::Upgrade(trial) => try_servers("upgrade", &trial),
         Task::ManyGroups => long_test("200_000_groups"),
         Task::Operations => long_test("200_operations"),
