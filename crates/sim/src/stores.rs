@@ -34,7 +34,7 @@ const TTL_MS: u64 = 600;
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 19] = [
+pub const EXPECTED: [&str; 20] = [
     LEADER_CHANGES,
     "new leading servers during a poll",
     "new leading servers during a change of a replica set",
@@ -51,6 +51,7 @@ pub const EXPECTED: [&str; 19] = [
     "disks wiped by steps",
     "steps on nodes that are down",
     "reports of lag",
+    "stands with new endpoints",
     "leaders replaced that were cut off",
     "handovers to a follower that hangs",
     "drains beside a follower that hangs",

@@ -8,9 +8,9 @@ use quorate_client::lease::LeaseEvent;
 use quorate_client::replica::ReplicaLog as _;
 use quorate_coord::{Command, NodeSpec, ShardCommand, Standing};
 use quorate_types::{
-    ContractVersion, DataId, DataPosition, Directive, DirectiveSeq, DriftBound, FencingToken,
-    GroupName, Member, NodeName, Position, ReplicaDirective, ReplicaReport, Report, SLOTS,
-    SessionKey, ShardKey, TenureId, Time,
+    ContenderSpec, ContractVersion, DataId, DataPosition, Directive, DirectiveSeq, DriftBound,
+    FencingToken, GroupName, Member, NodeName, Position, ReplicaDirective, ReplicaReport, Report,
+    SLOTS, SessionKey, ShardKey, TenureId, Time,
 };
 
 use super::checker::two_owners;
@@ -223,6 +223,9 @@ impl World {
         if faults.cut_ms <= self.now_ms {
             self.keep_session(node);
         }
+        if !self.is_calm() && self.random.u16(..1_000) == 0 {
+            self.change_endpoints(node);
+        }
         self.pull(node);
         self.check_followers(node);
         self.write(node)?;
@@ -267,6 +270,20 @@ impl World {
             delay_ms,
             Event::Message(index, life, Message::KeepAlive(session, seq)),
         );
+    }
+
+    /// Stands again with each copy, at a new address. That ends the tenures of this node.
+    fn change_endpoints(&mut self, index: usize) {
+        let mut spec = ContenderSpec::default();
+        spec.configuration.endpoints = vec![format!("n{index}:{}", self.now_ms)];
+        let stands = self.nodes[index].process.cores.iter().map(|(shard, core)| {
+            let (shard, data, spec) = (shard.clone(), core.member().data, spec.clone());
+            ReplicaReport::Stand { shard, data, spec }
+        });
+        for report in stands.collect::<Vec<_>>() {
+            self.count("stands with new endpoints");
+            self.report(index, report);
+        }
     }
 
     fn check_followers(&mut self, index: usize) {
