@@ -36,6 +36,7 @@ impl Client {
             .await
     }
 
+    #[cfg_attr(not(unix), expect(dead_code, reason = "only `divergence` calls it"))]
     pub(crate) async fn report_tail(&self, tail: &TailReport) -> Result<Done, Error> {
         let request = |mutation| ReportTail::new(mutation, tail.clone());
         self.change("report a divergence", ApiClient::report_tail, request)
