@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use quorate_client::{
-    Client, ClientOptions, Fence, FenceError, FencingToken, GroupName, NodeName, NodeOptions, Run,
+    Client, ClientOptions, Fence, FencingToken, GroupName, NodeName, NodeOptions, Run,
     default_endpoints,
 };
 
@@ -77,11 +77,8 @@ async fn write(run: Run, node: &NodeName, directory: &Path) -> Result<(), Error>
     println!("{node} leads {group}");
     let mut ledger = Ledger::open(directory, group)?;
     while run.should_continue() {
-        match ledger.append(token, &format!("{token} {node}")) {
-            // This process has paused since its check, and another leads.
-            Err(error) if error.is::<FenceError>() => eprintln!("{node}: {group}: {error}"),
-            written => written?,
-        }
+        // If this process pauses here and another leads, the fence refuses this write.
+        ledger.append(token, &format!("{token} {node}"))?;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     println!("{node} stops leading {group}");

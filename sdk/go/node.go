@@ -128,9 +128,12 @@ func (n *Node) serve() {
 }
 
 func (n *Node) awaitHealth() bool {
-	for n.ctx.Err() == nil {
+	for isFirst := true; n.ctx.Err() == nil; isFirst = false {
 		if n.options.Healthy() {
 			return true
+		}
+		if isFirst {
+			n.client.Logger().Warn("quorate: unhealthy, so not contending", "node", n.Name())
 		}
 		time.Sleep(healthInterval)
 	}

@@ -83,8 +83,11 @@ func TestExitDoesNotWaitForLostServers(t *testing.T) {
 }
 
 func TestNameInUseEndsAllCampaigns(t *testing.T) {
-	_, client := setUp(t)
+	cluster, client := setUp(t)
 	lead(t, newNode(t, client, quorate.NodeOptions{Name: "a"}), "g").nextRun()
+	silent := testcluster.NewRelay(t, cluster.Endpoints[0])
+	silent.Cut()
+	client = connect(t, cluster.Endpoints[0], silent.Address)
 	twin := newNode(t, client, quorate.NodeOptions{Name: "a", TTL: shortTTL})
 	wantCode(t, lead(t, twin, "g").awaitResult(), "node-live")
 }

@@ -133,6 +133,10 @@ func (c *campaign) runWork(current *call, work Work) {
 	log, handle := c.node.client.Logger(), current.tenure.handle
 	log.Debug("quorate: leading", "group", c.group, "token", handle.Token())
 	err := work(current.finishCtx, &Leadership{tenure: handle, call: current})
+	// After a pause of the process, a resource may refuse the token before the watchdog has run.
+	if handle.Left() == 0 {
+		current.stop(ErrLost)
+	}
 	cause, hasFailed := context.Cause(current.stopCtx), err != nil && !isEcho(err)
 	isReturned := true
 	c.node.locked(func() {

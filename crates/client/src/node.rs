@@ -10,6 +10,7 @@ mod opening;
 mod run;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -147,14 +148,15 @@ impl Node {
     ///
     /// `work` should return soon after [`Run::should_continue`] has turned false: a handover waits
     /// for that. If it returns earlier, or with an error, the node resigns and this call returns.
-    /// It also returns when the node is closed. Dropping the future drops the work, and resigns.
+    /// Only an error after a [stop](Run::stopping) is logged instead. It also returns when the node
+    /// is closed. Dropping the future drops the work, and resigns.
     ///
     /// # Errors
     /// Those of `work`. `Invalid`: a name or the TTL is out of bounds, or the node lacks a label
     /// that the group requires. `Conflict`: another process has the node's name, or this node
     /// campaigns for the group already. `Denied`: the caller lacks a role. `Fenced`: the cluster's
     /// tokens have gone back.
-    pub async fn lead<E: From<Error>>(
+    pub async fn lead<E: From<Error> + Display>(
         &self,
         group: &str,
         work: impl AsyncFnMut(Run) -> Result<(), E>,
@@ -167,7 +169,7 @@ impl Node {
     ///
     /// # Errors
     /// Those of `lead`.
-    pub async fn lead_with<E: From<Error>>(
+    pub async fn lead_with<E: From<Error> + Display>(
         &self,
         group: &str,
         options: CampaignOptions,
@@ -197,7 +199,15 @@ impl Node {
                 Order::Run(run) if !run.should_continue() => caller.tell(Reply::Returned),
                 Order::Run(run) => {
                     result = work(run.clone()).await;
-                    let is_done = result.is_err() || run.should_continue();
+                    let was_asked = !run.should_continue();
+                    // A refused token is what fencing is for, and no reason to end a service.
+                    if let Err(error) = &result
+                        && run.is_stopped()
+                    {
+                        tracing::warn!(group = %caller.group, %error, "the work failed after its stop");
+                        result = Ok(());
+                    }
+                    let is_done = result.is_err() || !was_asked;
                     caller.tell(if is_done {
                         Reply::Done
                     } else {
@@ -207,7 +217,7 @@ impl Node {
                 Order::End(ended) => return result.and(ended.map_err(E::from)),
             }
         }
-        // The process may exit next, so the session must be closed first.
+        // It is the last campaign of a closing node, and the process may exit next.
         result.and(self.ended.wait().await.clone().map_err(E::from))
     }
 

@@ -42,6 +42,13 @@ def test_tls(
             worker = Worker(node.campaign("untrusted"))
             until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text)
             assert worker.runs.empty()
+        renewed, _ = certify(tmp_path, "old-ca")
+        with Node(address, ca_file=renewed, cert_file=cert, key_file=key) as node:
+            caplog.clear()
+            worker = Worker(node.campaign("renewed"))
+            until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text)
+            Path(renewed).write_bytes(Path(ca).read_bytes())
+            assert worker.next_run().is_valid()
         monkeypatch.setenv("SSL_CERT_FILE", ca)
         with Node(servers.endpoints, cert_file=cert, key_file=key) as node:
             assert Worker(node.campaign("by-system")).next_run().is_valid()

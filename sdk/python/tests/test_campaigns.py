@@ -106,6 +106,20 @@ def test_a_node_holds_no_tenure_while_a_run_outlives_its_own(servers: Servers, g
             assert second.token > first.token
 
 
+def test_an_error_after_a_stop_is_logged_and_the_campaign_goes_on(
+    servers: Servers, node: Node, group: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    runs = iter(node.campaign(group))
+    with next(runs) as first:
+        servers.run("group", "transfer", group, "--force", "--no-wait")
+        first.stopping.wait(PATIENCE)
+        message = "the token is refused"
+        raise KeyError(message)
+    assert message in caplog.text
+    with next(runs) as second:
+        assert second.token > first.token
+
+
 def test_a_leadership_must_be_entered(node: Node, group: str) -> None:
     runs = iter(node.campaign(group))
     with pytest.raises(RuntimeError, match="with leadership"):

@@ -89,7 +89,9 @@ pub(super) async fn run(cluster: Cluster, programs: &Programs, count: usize) -> 
     trial.await_all_contending().await?;
     trial.await_work(now(), |_| true).await?;
     for (node, (done, lost)) in &trial.judge.jobs {
-        println!("{node}: {done} jobs done under the lease; {lost} outlived it, none in a drain");
+        println!(
+            "{node}: {done} jobs done under the lease; {lost} outlived it, none in a drain or a partition"
+        );
     }
     println!(
         "{count} faults, {} tenures: no two nodes led at once, and tokens rose; {} runs were drained without losing work",
@@ -127,6 +129,8 @@ impl Trial<'_> {
                 node.link.cut(true);
                 sleep(absence).await;
                 node.link.cut(false);
+                self.read_record(at)?;
+                self.judge.check_stopped_in_time(name.as_str(), began)?;
             }
             Fault::Drain => {
                 client.admit_node(&name, NodeAdmission::Draining).await?;

@@ -101,6 +101,15 @@ impl Judge {
         Some(&working.max_by_key(|run| run.token)?.node)
     }
 
+    /// Checks that a node that was cut off has stopped its jobs before its lease ended.
+    pub(super) fn check_stopped_in_time(&self, node: &str, since: Nanos) -> anyhow::Result<()> {
+        for run in self.runs.values().flatten().filter(|run| run.node == node) {
+            let is_late = run.lost.iter().any(|began| *began >= since);
+            ensure!(!is_late, "a job has outlived its lease: {run:?}");
+        }
+        Ok(())
+    }
+
     /// Checks that a node has finished, under its lease, all jobs that it began since a time.
     /// Returns how many runs it has handed over.
     pub(super) fn check_drained(&self, node: &str, since: Nanos) -> anyhow::Result<usize> {
@@ -194,6 +203,14 @@ mod tests {
                 .check_leaders()
                 .is_err()
         );
+    }
+
+    #[test]
+    fn job_must_not_outlive_a_lease_that_runs_out() {
+        let is_in_time =
+            |end| judge(&["begin g 7 10 11 9", end], &[]).check_stopped_in_time("a", 5);
+        assert!(is_in_time("end g 7 15 16 4").is_ok());
+        assert!(is_in_time("end g 7 20 21 0").is_err());
     }
 
     #[test]

@@ -250,3 +250,41 @@ async fn nodes_that_start_together_create_many_groups_between_them() {
     let campaigns = (0..1_500).flat_map(|number| nodes.iter().map(move |node| lead(node, number)));
     soon(try_join_all(campaigns)).await.unwrap();
 }
+
+#[tokio::test]
+async fn closing_ends_a_campaign_inside_the_work_of_another() {
+    let cluster = Cluster::single();
+    let node = cluster.client().node(options("a", LONG_TTL));
+    let is_inside = tokio::sync::Notify::new();
+    let inner = async |run: Run| {
+        is_inside.notify_one();
+        run.finishing().await;
+        Ok::<_, Error>(())
+    };
+    let outer = node.lead("outer", async |_| {
+        node.lead("inner", inner).await?;
+        node.lead("late", inner).await
+    });
+    let closing = is_inside.notified().then(|()| node.close());
+    soon(async { tokio::join!(outer, closing) })
+        .await
+        .0
+        .unwrap();
+}
+
+#[tokio::test]
+async fn error_ends_a_campaign_unless_the_work_was_stopped() {
+    let cluster = Cluster::single();
+    let client = cluster.client();
+    let node = client.node(options("a", LONG_TTL));
+    let mut runs = 0;
+    let led = node.lead("g", async |run| {
+        runs += 1;
+        if runs == 1 {
+            (client.transfer_group(&group(), None, TransferMode::Force)).await?;
+            run.stopping().await;
+        }
+        Err(anyhow::anyhow!("run {runs} has failed"))
+    });
+    assert_eq!(soon(led).await.unwrap_err().to_string(), "run 2 has failed");
+}

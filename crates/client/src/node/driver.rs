@@ -27,6 +27,8 @@ const TICK: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_secs(1);
 /// How often standbys contend again: they do not hear that their group was deleted.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
+/// How long a last release, or closing the session, may delay an exit. The TTL ends both anyway.
+const PATIENCE: Duration = Duration::from_secs(3);
 /// Most inputs of each kind in one turn.
 const BURST_MAX: usize = 1_000;
 
@@ -107,8 +109,7 @@ impl Driver {
             self.settle();
         }
         if let Some((session, _events)) = self.session.take() {
-            // After the TTL it has ended anyway.
-            drop(timeout(session.ttl(), session.close()).await);
+            drop(timeout(PATIENCE, session.close()).await);
         }
         self.closing.unwrap_or(Ok(()))
     }
@@ -157,8 +158,6 @@ impl Driver {
 
     fn on_command(&mut self, command: Command) {
         match command {
-            // Dropping it tells its caller to wait for the node's end.
-            Command::Begin(..) if self.closing.is_some() => {}
             Command::Begin(group, campaign) => self.begin(group, campaign),
             Command::Reply(group, id, reply) => {
                 let campaign = self.campaign(&group).filter(|it| it.id == id);
@@ -170,7 +169,7 @@ impl Driver {
         }
     }
 
-    fn begin(&mut self, group: GroupName, campaign: Box<Campaign>) {
+    fn begin(&mut self, group: GroupName, mut campaign: Box<Campaign>) {
         if self.dirty.contains(&group) {
             // An earlier campaign may have just been dropped.
             self.settle();
@@ -180,13 +179,14 @@ impl Driver {
             let refusal = Err(Error::new(ErrorKind::Conflict, what));
             return drop(campaign.orders.send(Order::End(refusal)));
         }
+        campaign.end = self.closing.clone();
         self.dirty.insert(group.clone());
         self.campaigns.insert(group, campaign);
     }
 
     fn close(&mut self, result: Result<(), Error>) {
-        self.closing.get_or_insert(result);
-        self.change_all(|campaign| campaign.finish(Ok(())));
+        let result = self.closing.get_or_insert(result).clone();
+        self.change_all(|campaign| campaign.finish(result.clone()));
     }
 
     fn rest(&mut self, group: GroupName) {
@@ -307,7 +307,8 @@ impl Driver {
                 .into_iter()
                 .for_each(|it| it.is_resting = false);
         }
-        if now >= self.refresh_at {
+        // During an outage, the queue of requests must not grow.
+        if now >= self.refresh_at && self.answers.is_empty() {
             self.refresh_at = now + REFRESH_INTERVAL;
             self.change_all(|campaign| {
                 if !campaign.has_tenure() {
@@ -349,13 +350,13 @@ impl Driver {
         for (leadership, ended) in released {
             let reported = OptionFuture::from(leadership.map(|it| it.release(None)));
             let Some(campaign) = ended else { continue };
-            // When the node closes, callers wait for that instead.
-            let end = campaign
-                .end
-                .filter(|end| end.is_err() || self.closing.is_none());
+            // The last callers of a closing node wait until its session is closed. An earlier one
+            // must not: it may be inside another's work.
+            let is_last = self.closing.is_some() && self.campaigns.is_empty();
+            let end = campaign.end.filter(|end| end.is_err() || !is_last);
             let orders = campaign.orders;
             self.resigning.push(Box::pin(async move {
-                drop(timeout(ttl, reported).await);
+                drop(timeout(PATIENCE, reported).await);
                 drop(end.map(|end| orders.send(Order::End(end))));
             }));
         }

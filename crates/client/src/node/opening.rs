@@ -24,8 +24,11 @@ pub(super) async fn open(
     let mut name_wait = NAME_WAIT_MIN.max(options.ttl.saturating_mul(3));
     let mut warn_at = Instant::now();
     loop {
-        while !(options.health)() {
-            sleep(HEALTH_INTERVAL).await;
+        if !(options.health)() {
+            tracing::warn!("this node is unhealthy, so it does not contend");
+            while !(options.health)() {
+                sleep(HEALTH_INTERVAL).await;
+            }
         }
         let error = match client.open_session(options.clone()).await {
             Ok(opened) => return Ok(opened),

@@ -43,6 +43,10 @@ impl Run {
             .send_if_modified(|told| std::mem::replace(told, signal.max(*told)) < signal);
     }
 
+    pub(super) fn is_stopped(&self) -> bool {
+        *self.signal.borrow() == Signal::Stop
+    }
+
     /// Whether to begin more work. It turns false for good at a handover, when the node closes, and
     /// when only a quarter of the TTL is left of the lease.
     #[must_use]

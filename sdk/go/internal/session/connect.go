@@ -113,6 +113,10 @@ func open(ctx context.Context, client *rpc.Client, options Options, floor uint64
 		hello := &pb.NodeUp{Message: &pb.NodeUp_Open{Open: request}}
 		attached, err := attach(limited, client, server, hello)
 		cancel()
+		if rpc.Code(err) != "node-live" {
+			// The node's last session does not expire during an outage.
+			inUseSince = time.Time{}
+		}
 		switch {
 		case err == nil && attached.opened.GetSession().GetCreated() >= floor:
 			return attached, nil
@@ -130,6 +134,7 @@ func open(ctx context.Context, client *rpc.Client, options Options, floor uint64
 			if time.Since(inUseSince) > max(nameInUseMin, 3*options.TTL) {
 				return nil, fmt.Errorf("%w: give each process its own name", err)
 			}
+			server-- // Another may be down, which would pass for an outage.
 			// The servers remember the refusal under its id.
 			request.RequestId = rpc.NewRequestID()
 		case isOver(err):

@@ -54,8 +54,8 @@ class Call[Reply: Message]:
         self._error: Error | None = None
         # With the scheme, a host that is called `unix` stays a host.
         target = f"dns:///{endpoint.address}"
-        if endpoint.credentials:
-            self._channel = grpc.secure_channel(target, endpoint.credentials, _CHANNEL_OPTIONS)
+        if tls := endpoint.tls:
+            self._channel = grpc.secure_channel(target, tls.credentials(), _CHANNEL_OPTIONS)
         else:
             self._channel = grpc.insecure_channel(target, _CHANNEL_OPTIONS)
         start: Callable[..., Any] = self._channel.stream_stream(

@@ -46,9 +46,14 @@ async def open_session(cluster: Cluster, node: NodeSpec, ttl: float, tokens: Tok
                 if time.monotonic() >= name_deadline:
                     message = f"{error.message}; stop the other process, or take another name"
                     raise Error(error.code, message) from None
-                error.retry_after = 0.1
-            if error.code in (*SESSION_OVER, "node-live"):
                 # The servers remember the answer under its id.
+                request.request_id = os.urandom(16)
+                # Stay with this server: another may be down, which would pass for an outage.
+                await asyncio.sleep(0.1)
+                continue
+            # The node's last session does not expire during an outage.
+            name_deadline = None
+            if error.code in SESSION_OVER:
                 request.request_id = os.urandom(16)
             elif error.code == "tokens-gone-back" and retry.failures + 1 < cluster.size:
                 pass  # Only this server may be left from an earlier epoch.

@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import Self
 
 from quorate import _clock
+from quorate._cluster import log
 from quorate._lease import Lease, Tenure
 from quorate._wakeup import PROCESS, Signal, running_mailbox
 
@@ -41,8 +42,9 @@ class Leadership(Turn):
     """One run as the leader of a group. Enter it by `with` or `async with`.
 
     Leaving the block ends the run, and only then is the group handed over. Leaving it unasked, or
-    by an exception, also ends the campaign. In `async with`, `stopping` cancels the block, and the
-    task goes on after it. All checks are local, and any thread may make them.
+    by an exception, also ends the campaign. But after `stopping`, an `Exception` such as a refused
+    token is only logged. In `async with`, `stopping` cancels the block, and the task goes on after
+    it. All checks are local, and any thread may make them.
     """
 
     def __init__(
@@ -97,8 +99,8 @@ class Leadership(Turn):
         self._is_running = self._claim()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._leave(has_raised=kind is not None)
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> bool:
+        return self._leave(error)
 
     async def __aenter__(self) -> Self:
         self.__enter__()
@@ -114,15 +116,14 @@ class Leadership(Turn):
     ) -> bool:
         scope, self._scope = self._scope, None
         assert scope
-        was_stopped = False
         try:
             await scope.__aexit__(kind, error, traceback)
         except TimeoutError:
             # The scope raises this only for its own cancellation, not for that of the task.
-            was_stopped = True
+            error = None
         finally:
-            self._leave(has_raised=kind is not None and not was_stopped)
-        return was_stopped
+            goes_on = self._leave(error)
+        return goes_on
 
     def _cancel(self) -> None:
         if self._scope and self._scope.when() is None:
@@ -144,10 +145,17 @@ class Leadership(Turn):
         self.stopping._set()
         self.finishing._set()
 
-    def _leave(self, has_raised: bool) -> None:
+    def _leave(self, error: BaseException | None) -> bool:
+        """Ends the run. Returns False if there is an error to pass on."""
+        # The check also notices a lease that has run out while the process was paused.
+        self._nanoseconds_left()
+        if isinstance(error, Exception) and self.stopping.is_set():
+            log.warning("the work of %r failed after its stop", self.group, exc_info=error)
+            error = None
         if not self._is_running:
-            return
+            return error is None
         self._is_running = False
         was_asked = self.finishing.is_set() or self.stopping.is_set()
         self._stop()
-        self._end(Outcome.DONE if was_asked and not has_raised else Outcome.QUIT)
+        self._end(Outcome.DONE if was_asked and error is None else Outcome.QUIT)
+        return error is None

@@ -1,9 +1,11 @@
 """The options of a connection, and the checks of what users pass in."""
 
+import logging
 import os
 import re
 import ssl
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypedDict
@@ -33,10 +35,36 @@ class ConnectionOptions(TypedDict, total=False):
     """Refuses any other cluster. By default, the one of most endpoints is used."""
 
 
+class Tls:
+    """Reads its files again when they change, so that certificates can be renewed."""
+
+    def __init__(self, options: ConnectionOptions) -> None:
+        self._options = options
+        self._stamp = self._read_stamp()
+        self._credentials = _credentials(options)
+
+    def credentials(self) -> grpc.ChannelCredentials:
+        if (stamp := self._read_stamp()) != self._stamp:
+            self._stamp = stamp
+            try:
+                self._credentials = _credentials(self._options)
+            except (ValueError, OSError) as error:
+                # A renewal may be half done.
+                logging.getLogger("quorate").warning("keeping the old certificates: %s", error)
+        return self._credentials
+
+    def _read_stamp(self) -> list[bytes | None]:
+        options, stamp = self._options, []
+        for file in (options.get("ca_file"), options.get("cert_file"), options.get("key_file")):
+            with suppress(OSError):
+                stamp.append(_read(file))
+        return stamp
+
+
 @dataclass(frozen=True, slots=True)
 class Endpoint:
     address: str
-    credentials: grpc.ChannelCredentials | None
+    tls: Tls | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +117,7 @@ def _parse_endpoints(
     if given is None:
         given = os.environ.get("QUORATE_ENDPOINTS") or "127.0.0.1:2379"
     has_files = bool(options.get("ca_file") or options.get("cert_file"))
-    credentials = None
+    tls = None
     endpoints: dict[str, Endpoint] = {}
     for text in given.split(",") if isinstance(given, str) else given:
         found = _ENDPOINT.fullmatch(text.strip())
@@ -102,9 +130,9 @@ def _parse_endpoints(
         if scheme == "http" and has_files:
             raise ValueError(f"the endpoint {text!r} would ignore the TLS files; write https://")
         is_secure = scheme == "https" or has_files
-        if is_secure and credentials is None:
-            credentials = _credentials(options)
-        endpoints[address] = Endpoint(address, credentials if is_secure else None)
+        if is_secure and tls is None:
+            tls = Tls(options)
+        endpoints[address] = Endpoint(address, tls if is_secure else None)
     if not endpoints:
         raise ValueError("there are no endpoints; give at least one, or None for the default")
     return list(endpoints.values())

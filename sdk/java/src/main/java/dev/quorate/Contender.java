@@ -232,8 +232,7 @@ final class Contender {
                 step();
               });
         };
-    task =
-        new Task(tenure, Thread.ofVirtual().name("quorate " + campaign.group).unstarted(call), run);
+    task = new Task(tenure, elections.settings.threads().newThread(call), run);
     task.thread.start();
   }
 }

@@ -50,6 +50,8 @@ public final class LeaderLatch implements AutoCloseable {
     }
   }
 
+  private static final Duration HOLD_WARNING = Duration.ofSeconds(10);
+
   private final Node node;
   private final CampaignOptions options;
   private final Campaign campaign;
@@ -92,7 +94,7 @@ public final class LeaderLatch implements AutoCloseable {
       node.begin(campaign, options, this::lead);
       isStarted = true;
     }
-    campaign.ended.thenAccept(error -> Threads.VIRTUAL.execute(() -> onEnded(error)));
+    campaign.ended.thenAccept(error -> Threads.PLATFORM.execute(() -> onEnded(error)));
   }
 
   /**
@@ -115,7 +117,7 @@ public final class LeaderLatch implements AutoCloseable {
   }
 
   /**
-   * Waits until {@link #hasLeadership} is true.
+   * Waits until {@link #hasLeadership} is true. A thread with a valid hold does not wait.
    *
    * @throws QuorateException if the latch has ended with an error
    * @throws CancellationException if it or its node is closed
@@ -132,13 +134,19 @@ public final class LeaderLatch implements AutoCloseable {
    */
   public boolean await(long timeout, TimeUnit unit) throws InterruptedException {
     synchronized (lock) {
-      return awaitTerm(unit.toNanos(timeout), this::hasLeadership);
+      return awaitTerm(unit.toNanos(timeout), () -> hasLeadership() || isHeldHere());
     }
+  }
+
+  /** The next term would wait for this thread's hold. */
+  private boolean isHeldHere() {
+    return term != null
+        && term.holds.stream().anyMatch(it -> it.owner == Thread.currentThread() && it.isValid());
   }
 
   /**
    * Waits like {@link #await()}, and keeps a handover waiting until the result is closed. Several
-   * threads may each have a hold.
+   * threads may each have a hold. It is not reentrant: during a handover, it waits for all holds.
    *
    * @throws InterruptedException if the thread is interrupted
    */
@@ -213,8 +221,14 @@ public final class LeaderLatch implements AutoCloseable {
     long askedAt = System.nanoTime();
     told.forEach(listener -> tell(listener::notLeader));
     synchronized (lock) {
+      long warnAt = System.nanoTime() + HOLD_WARNING.toNanos();
       while (!current.holds.isEmpty()) {
-        uninterruptibly(lock::wait);
+        uninterruptibly(() -> lock.wait(HOLD_WARNING.toMillis()));
+        if (System.nanoTime() - warnAt >= 0 && !current.holds.isEmpty()) {
+          warnAt = System.nanoTime() + HOLD_WARNING.toNanos();
+          var owners = current.holds.stream().map(hold -> hold.owner.getName()).toList();
+          Log.warn("group " + campaign.group + " waits for the holds of " + owners);
+        }
       }
       term = null;
     }
@@ -314,7 +328,7 @@ public final class LeaderLatch implements AutoCloseable {
 
     @Override
     public void onStop(Runnable action) {
-      stopped.thenRun(() -> Threads.VIRTUAL.execute(action));
+      stopped.thenRun(() -> Threads.PLATFORM.execute(action));
     }
 
     /** Lets a handover go on. Without one, the latch keeps the leadership. */

@@ -1,7 +1,7 @@
 package dev.quorate;
 
 /**
- * Told when a {@link LeaderLatch} gains and loses the leadership. The calls alternate, on a virtual
+ * Told when a {@link LeaderLatch} gains and loses the leadership. The calls alternate, on one
  * thread. An exception ends the latch, so that it does not lead with nothing running.
  */
 public interface LeaderLatchListener {

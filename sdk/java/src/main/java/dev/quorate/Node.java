@@ -9,6 +9,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -156,6 +157,7 @@ public final class Node implements AutoCloseable {
     private Client client;
     private Duration ttl = Duration.ofSeconds(5);
     private BooleanSupplier health;
+    private ThreadFactory threads = Thread.ofPlatform().daemon().name("quorate-work-", 1).factory();
     private boolean closesOnExit;
 
     private Builder() {}
@@ -196,6 +198,16 @@ public final class Node implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Makes the thread of each call of the work or of a latch's listeners. By default, a platform
+     * thread. Virtual threads suit thousands of groups, but work that computes on them holds up
+     * other groups' work.
+     */
+    public Builder threadFactory(ThreadFactory threads) {
+      this.threads = Objects.requireNonNull(threads);
+      return this;
+    }
+
     /** Adds a listener. The listeners are called in order, on one thread. */
     public Builder connectionListener(Consumer<ConnectionState> listener) {
       listeners.add(Objects.requireNonNull(listener));
@@ -227,7 +239,8 @@ public final class Node implements AutoCloseable {
               client == null ? Client.builder().build() : client,
               Limits.size("node's name and labels", named.build()),
               ttl.toMillis() * Clock.MILLISECOND,
-              health);
+              health,
+              threads);
       var node = new Node(settings, List.copyOf(listeners));
       if (closesOnExit) {
         node.installHook();

@@ -4,7 +4,7 @@ package dev.quorate;
 @FunctionalInterface
 public interface Readiness {
   /**
-   * Runs once in each tenure, on a virtual thread that is interrupted if the tenure or the campaign
+   * Runs once in each tenure, on a thread that is interrupted if the tenure or the campaign
    * ends.
    *
    * @return whether the node is ready. If not, another is elected.

@@ -102,7 +102,7 @@ final class Run implements Leadership {
 
   @Override
   public void onStop(Runnable action) {
-    stopped.thenRun(() -> Threads.VIRTUAL.execute(action));
+    stopped.thenRun(() -> Threads.PLATFORM.execute(action));
   }
 
   private long nanosLeft() {

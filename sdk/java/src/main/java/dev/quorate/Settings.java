@@ -1,10 +1,12 @@
 package dev.quorate;
 
 import dev.quorate.v1.NodeSpec;
+import java.util.concurrent.ThreadFactory;
 import java.util.function.BooleanSupplier;
 
 /** A node's options. The TTL is in nanoseconds, and {@code health} may be null. */
-record Settings(Client client, NodeSpec spec, long ttl, BooleanSupplier health) {
+record Settings(
+    Client client, NodeSpec spec, long ttl, BooleanSupplier health, ThreadFactory threads) {
   /** Runs stop when only this much of the lease is left. */
   long margin() {
     return ttl / 4;

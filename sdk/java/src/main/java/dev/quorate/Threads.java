@@ -8,12 +8,9 @@ import java.util.concurrent.TimeUnit;
 
 /** Where code runs. All these threads are daemons. */
 final class Threads {
-  /** For all that keeps a session alive: busy virtual threads can hold up other virtual threads. */
+  /** Not virtual threads: busy ones are not preempted, and hold up the others. */
   static final Executor PLATFORM =
       Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("quorate-", 1).factory());
-
-  /** For the user's callbacks. */
-  static final Executor VIRTUAL = Thread::startVirtualThread;
 
   private Threads() {}
 

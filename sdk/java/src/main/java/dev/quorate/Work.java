@@ -4,7 +4,7 @@ package dev.quorate;
 @FunctionalInterface
 public interface Work {
   /**
-   * Runs on a virtual thread, which is interrupted when the work is told to stop. Return once
+   * Runs on its own thread, which is interrupted when the work is told to stop. Return once
    * {@link Leadership#shouldContinue} is false and nothing is in flight: a handover waits for that.
    * To return earlier ends the campaign.
    *

@@ -43,6 +43,19 @@ class CampaignTest {
   }
 
   @Test
+  void workHasPlatformThreadUnlessTheNodeSaysOtherwise() throws Exception {
+    var threads = new Events<Thread>();
+    Work work = _ -> threads.add(Thread.currentThread());
+    try (var a = cluster.node("threads-a").start();
+        var b = cluster.node("threads-b").threadFactory(Thread.ofVirtual().factory()).start()) {
+      a.campaign("threads-a", work).await();
+      assertFalse(threads.next().isVirtual());
+      b.campaign("threads-b", work).await();
+      assertTrue(threads.next().isVirtual());
+    }
+  }
+
+  @Test
   void cancelledHandoverStartsAnotherRunUnderTheSameToken() throws Exception {
     var mayReturn = new CountDownLatch(1);
     try (var a = cluster.node("abort-a").ttl(Duration.ofSeconds(6)).start();

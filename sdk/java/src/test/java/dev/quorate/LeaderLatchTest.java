@@ -34,6 +34,7 @@ class LeaderLatchTest {
       cluster.cli("group transfer latch --to latch-b --no-wait");
       events.expect("notLeader");
       assertTrue(first.tryAcquire(0, TimeUnit.SECONDS).isEmpty());
+      assertTrue(first.await(0, TimeUnit.SECONDS), "this thread has a hold");
       mayReturn.complete(null);
       assertTrue(cluster.cli("group show latch").contains("draining"));
       assertTrue(hold.isValid() && !hold.shouldContinue());
@@ -52,7 +53,7 @@ class LeaderLatchTest {
       latch.addListener(new Listener(() -> {}, mayReturn::join));
       latch.start();
       events.expect("isLeader");
-      var closing = CompletableFuture.runAsync(latch::close, Threads.VIRTUAL);
+      var closing = CompletableFuture.runAsync(latch::close, Threads.PLATFORM);
       events.expect("notLeader");
       assertTrue(cluster.cli("group list listener").contains("listener"));
       assertFalse(closing.isDone());

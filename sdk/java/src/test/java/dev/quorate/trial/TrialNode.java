@@ -39,10 +39,12 @@ public final class TrialNode {
     var trial = new TrialNode(Integer.parseInt(args[3]));
     var ttl = Duration.ofMillis(Long.parseLong(args[4]));
     boolean holds = args[0].equals("hold");
+    var builder = Node.builder().name(args[1]).ttl(ttl).closeOnExit();
     if (holds) {
+      builder.threadFactory(Thread.ofVirtual().factory());
       Thread.ofPlatform().daemon().start(trial::answerChecks);
     }
-    try (var node = Node.builder().name(args[1]).ttl(ttl).closeOnExit().start()) {
+    try (var node = builder.start()) {
       var campaigns = new ArrayList<Campaign>();
       for (int i = 0; i < trial.count; i++) {
         campaigns.add(node.campaign(args[2] + i, holds ? trial::hold : TrialNode::work));
