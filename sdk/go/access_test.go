@@ -116,7 +116,18 @@ func TestLoginAndRoles(t *testing.T) {
 	cluster.RunWithInput("secret\n", "access", "set-password", "service")
 	lead(t, node, "team/own/renewed").nextRun()
 
-	wantCode(t, lead(t, login("service", "wrong"), "team/g").awaitResult(), "unauthenticated")
+	wantCode(t, lead(t, login("service", "wrong"), "team/g").awaitResult(), "invalid")
+
+	// A node with an outdated password ends, so that its process can restart with the new one.
+	cluster.Run("group", "create", "team/rotated")
+	outdated := lead(t, login("service", "secret"), "team/rotated")
+	first := outdated.nextRun()
+	cluster.RunWithInput("renewed\n", "access", "set-password", "service")
+	cluster.Kill(0)
+	cluster.Restart(0)
+	first.awaitCause(quorate.ErrLost)
+	first.returns <- nil
+	wantCode(t, outdated.awaitResult(), "invalid")
 	wantCode(t, lead(t, login("viewer", "secret"), "team/g").awaitResult(), "permission-denied")
 	nobody := newNode(t, anonymous, quorate.NodeOptions{})
 	wantCode(t, lead(t, nobody, "team/g").awaitResult(), "permission-denied")

@@ -12,7 +12,11 @@ import (
 	pb "quorate.dev/sdk/go/quoratev1"
 )
 
-const pauseTime = time.Second
+const (
+	pauseTime = time.Second
+	// Work that delays the end of its campaign for this long is logged.
+	slowExit = 10 * time.Second
+)
 
 var (
 	errLeaseShort = fmt.Errorf("%w: the lease is running out", ErrLost)
@@ -42,7 +46,8 @@ type campaign struct {
 // contention is what a campaign has asked of the servers.
 type contention struct {
 	candidacy   candidacy
-	paused      bool   // It stays out of the group for a while.
+	paused      bool // It stays out of the group for a while.
+	wasElected  bool
 	requests    uint64 // Counts changes of the candidacy, to recognize outdated answers.
 	unconfirmed int    // Withdrawals and releases that are on the way.
 }
@@ -77,6 +82,7 @@ func (c *campaign) onEvent(event session.Event) {
 	case event.Kind == lease.Elected, event.Kind == lease.Activated:
 		if !isCurrent {
 			c.tenure = &tenure{handle: event.Tenure, prepared: c.ready == nil}
+			c.wasElected = true
 		}
 		if event.Kind == lease.Activated {
 			c.tenure.phase = active
@@ -98,6 +104,7 @@ func (c *campaign) onEvent(event session.Event) {
 		c.tenure.phase = draining
 	case event.Kind == lease.Continue && isCurrent && c.tenure.phase == draining:
 		c.tenure.phase = active
+		c.warn("a handover has ended before the work returned: see the group's --handover-deadline")
 	}
 	c.reconcile()
 }
@@ -107,7 +114,16 @@ func (c *campaign) end(result error) {
 	if !c.ended {
 		c.ended, c.result = true, result
 		c.reconcile()
+		if awaited := c.call; awaited != nil {
+			timer := time.AfterFunc(slowExit, func() { c.warn("waiting for the work to return") })
+			awaited.onReturn = timer.Stop
+		}
 	}
+}
+
+// warn logs on another goroutine, because a logger may block and the caller has the node's lock.
+func (c *campaign) warn(message string) {
+	go c.node.client.Logger().Warn("quorate: "+message, "group", c.group)
 }
 
 func (c *campaign) reconcile() {
@@ -230,7 +246,10 @@ func (c *campaign) onContended(err error) {
 	case errors.Is(err, session.ErrOver), code == "session-revoked":
 		// The next session contends again.
 	case code == "unknown-group":
-		c.candidacy, c.paused = absent, true
+		if c.wasElected {
+			c.warn("the group was deleted; creating it again with the default settings")
+		}
+		c.candidacy, c.paused, c.wasElected = absent, true, false
 		c.node.create(c)
 	case code == "group-deleting", rpc.IsTransient(err):
 		c.pause()

@@ -66,6 +66,7 @@ type call struct {
 	stopCtx   context.Context
 	finish    context.CancelCauseFunc
 	stop      context.CancelCauseFunc
+	onReturn  func() bool // May be nil.
 }
 
 func newCall(values context.Context, held *tenure) *call {

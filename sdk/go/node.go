@@ -194,6 +194,9 @@ func (n *Node) checkLease() {
 	}
 	if hasTime := margin > 0; hasTime != n.watchdog.hasTime {
 		n.watchdog.hasTime = hasTime
+		if !hasTime && n.watchdog.calls > 0 {
+			go n.client.Logger().Warn("quorate: the lease is running out; stopping all work")
+		}
 		for _, c := range n.campaigns {
 			c.reconcile()
 		}

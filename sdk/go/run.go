@@ -124,6 +124,9 @@ func (c *campaign) beginCall(values context.Context) (next *call, ended bool, re
 func (c *campaign) endCall() (wasAsked bool) {
 	wasAsked = c.call.finishCtx.Err() != nil
 	c.call.stop(context.Canceled)
+	if c.call.onReturn != nil {
+		c.call.onReturn()
+	}
 	c.call = nil
 	c.node.watchdog.calls--
 	return wasAsked
@@ -150,7 +153,7 @@ func (c *campaign) runWork(current *call, work Work) {
 		}
 		c.reconcile()
 	})
-	if cause != nil {
+	if errors.Is(cause, errRevoked) {
 		log.Warn("quorate: the work was stopped", "group", c.group, "cause", cause)
 	}
 	if hasFailed && !isReturned {
@@ -164,6 +167,9 @@ func (c *campaign) runReady(current *call) {
 	hasFailed := false
 	c.node.locked(func() {
 		wasAsked := c.endCall()
+		if held != c.tenure && !c.ended {
+			c.warn("Ready has outlived its tenure: see the group's --prepare-deadline")
+		}
 		held.prepared, hasFailed = err == nil, err != nil && !wasAsked
 		switch {
 		case hasFailed && held.phase == elected:

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use futures_util::{Stream, StreamExt, stream};
 use quorate_types::{EPHEMERAL_LABEL, GroupName, NodeName};
 use quorate_wire::api::{ContenderSpec, GroupSpec, NodeSpec};
 use tokio::sync::{SetOnce, mpsc};
@@ -228,18 +229,22 @@ impl Node {
         self.ended.wait().await;
     }
 
-    /// Closes the node at Ctrl-C or SIGTERM. From this call on, neither ends the process.
+    /// Closes the node at Ctrl-C or SIGTERM. A second signal ends the process at once, with the exit
+    /// code 130, and leaves the lease to run out.
     ///
     /// # Errors
     /// `Internal`: the operating system has refused the handlers.
     pub fn close_on_signal(&self) -> Result<(), Error> {
-        let signalled = stop_signal().map_err(|error| {
+        let mut signals = stop_signals().map_err(|error| {
             Error::new(ErrorKind::Internal, format!("listen for signals: {error}"))
         })?;
         let commands = self.commands.downgrade();
         tokio::spawn(async move {
-            signalled.await;
+            signals.next().await;
             drop(commands.upgrade().map(|driver| driver.send(Command::Close)));
+            if signals.next().await.is_some() {
+                std::process::exit(130);
+            }
         });
         Ok(())
     }
@@ -280,22 +285,15 @@ impl Drop for Caller<'_> {
 }
 
 #[cfg(unix)]
-fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+fn stop_signals() -> std::io::Result<impl Stream<Item = ()> + Unpin> {
     use tokio::signal::unix::{SignalKind, signal};
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    Ok(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    })
+    let listen = |kind| signal(kind).map(|mut it| stream::poll_fn(move |cx| it.poll_recv(cx)));
+    let (interrupt, terminate) = (SignalKind::interrupt(), SignalKind::terminate());
+    Ok(stream::select(listen(interrupt)?, listen(terminate)?))
 }
 
 #[cfg(windows)]
-fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+fn stop_signals() -> std::io::Result<impl Stream<Item = ()> + Unpin> {
     let mut interrupt = tokio::signal::windows::ctrl_c()?;
-    Ok(async move {
-        interrupt.recv().await;
-    })
+    Ok(stream::poll_fn(move |cx| interrupt.poll_recv(cx)))
 }

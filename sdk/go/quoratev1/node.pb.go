@@ -58,8 +58,8 @@
 //    | `SessionGone`, unknown-session,       | retry, new `request_id`      | rule 6          |
 //    | session-revoked                       |                              |                 |
 //    | node-live                             | retry, new `request_id`      |                 |
-//    | other-cluster from all servers        | give up                      | rule 6, give up |
-//    | any other                             | give up                      | retry           |
+//    | other-cluster from some servers       | retry, same `request_id`     | retry           |
+//    | any other                             | give up                      | rule 6, give up |
 //
 //    `node-live` lasts until the node's previous session has expired. If it lasts much longer than
 //    a TTL, another process has the name. Never give a session up because no server answers: it

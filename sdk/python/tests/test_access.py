@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from servers import Servers, processes, until
+from servers import PATIENCE, Relay, Servers, processes, until
 from workers import Worker
 
 from quorate import Client, Error, Node
@@ -88,7 +88,7 @@ def test_a_missing_role_ends_only_its_campaign(guarded: Servers) -> None:
 
 def test_a_wrong_password_and_no_user_are_refused(guarded: Servers) -> None:
     with Node(guarded.endpoints, user="orders", password="wrong") as node:
-        assert "log in as 'orders'" in refusal(node, "orders/1").message
+        assert "password of user 'orders'" in refusal(node, "orders/1").message
     with Node(guarded.endpoints) as node:
         assert refusal(node, "orders/1").code in ("unauthenticated", "permission-denied")
 
@@ -100,6 +100,21 @@ def test_a_token_that_has_ended_is_replaced(guarded: Servers) -> None:
         guarded.run("access", "set-password", "rotating", stdin="secret\n")
         assert Worker(node.campaign("after")).next_run().is_valid()
         assert node._cluster._token != token
+
+
+def test_an_outdated_password_ends_the_node(guarded: Servers) -> None:
+    guarded.run("access", "add-user", "outdated", stdin="secret\n")
+    guarded.run("access", "grant", "outdated", "admin")
+    with (
+        Relay(guarded.endpoints[0]) as relay,
+        Node(relay.endpoint, user="outdated", password="secret") as node,
+    ):
+        worker = Worker(node.campaign("outdated"))
+        worker.next_run()
+        guarded.run("access", "set-password", "outdated", stdin="renewed\n")
+        relay.disconnect()
+        with pytest.raises(Error, match="wrong name or password"):
+            worker.ended.result(PATIENCE)
 
 
 def test_a_user_does_no_harm_while_authentication_is_off(servers: Servers, group: str) -> None:

@@ -361,7 +361,10 @@ fn print_sets(list: &ShardList, health: &[SetHealth]) -> anyhow::Result<()> {
     };
     Table::of(&list.sets)
         .column("SET", |set| &set.set)
-        .column("SHARDS", |set| set.shards)
+        .column("SHARDS", |set| match set.spec.has_fixed_slots() {
+            true => format!("{} (fixed)", set.shards),
+            false => set.shards.to_string(),
+        })
         .column("REPLICAS", |set| set.spec.replicas)
         .column("SPREAD", |set| or_dash(set.spec.spread.as_ref()))
         .column("MOVING", |set| set.moving)

@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::support::Cluster;
+use crate::support::access::fed;
 
 const LONG_TTL: Duration = Duration::from_secs(30);
 
@@ -287,4 +288,30 @@ async fn error_ends_a_campaign_unless_the_work_was_stopped() {
         Err(anyhow::anyhow!("run {runs} has failed"))
     });
     assert_eq!(soon(led).await.unwrap_err().to_string(), "run 2 has failed");
+}
+
+#[tokio::test]
+async fn node_with_an_outdated_password_ends_with_an_error() {
+    let cluster = Cluster::single();
+    let add = ["access", "add-user", "ada"];
+    fed(&mut cluster.quorate(&add), "pw").ok();
+    cluster.run(&["access", "grant", "ada", "admin"]).ok();
+    cluster.run(&["access", "enable"]).ok();
+    let link = Link::to(&cluster.endpoints(), Cut::Closing).await.unwrap();
+    let options = ClientOptions {
+        timeout: Duration::from_secs(3),
+        ..ClientOptions::default()
+    };
+    let client = Client::lazy(&link.endpoints, options).unwrap();
+    let mut a = Campaign::start(&client.clone().with_user("ada", "pw"), "a");
+    let (run, hold) = a.next_run().await;
+    link.cut(true);
+    let mut change = cluster.quorate(&["access", "set-password", "ada", "--user", "ada"]);
+    fed(change.env("QUORATE_PASSWORD", "pw"), "renewed").ok();
+    // The relay shares this thread, and has closed the connections once a call fails.
+    client.status().await.unwrap_err();
+    link.cut(false);
+    soon(run.stopping()).await;
+    drop(hold);
+    assert!(soon(a.task).await.unwrap().is_err());
 }

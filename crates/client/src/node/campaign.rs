@@ -77,6 +77,7 @@ pub(super) struct Campaign {
     pub(super) end: Option<Result<(), Error>>,
     /// It stays out of elections for a moment.
     pub(super) is_resting: bool,
+    pub(super) was_elected: bool,
     /// What the session was last asked for; `None` if that has to be repeated.
     is_contending: Option<bool>,
     tenure: Option<Tenure>,
@@ -97,6 +98,7 @@ impl Campaign {
             orders,
             end: None,
             is_resting: false,
+            was_elected: false,
             is_contending: None,
             tenure: None,
             busy: None,
@@ -123,6 +125,7 @@ impl Campaign {
     }
 
     pub(super) fn on_phase(&mut self, leadership: Leadership, phase: Phase) {
+        self.was_elected = true;
         match &mut self.tenure {
             Some(held) if held.leadership.tenure() == leadership.tenure() => held.phase = phase,
             tenure => {
@@ -143,6 +146,7 @@ impl Campaign {
     pub(super) fn on_continue(&mut self, tenure: &TenureId) {
         if let Some(held) = self.held(tenure).filter(|it| it.phase == Phase::Draining) {
             held.phase = Phase::Active;
+            tracing::warn!(group = %tenure.group, "a handover has ended before the work returned: see the group's --handover-deadline");
         }
     }
 
@@ -156,8 +160,15 @@ impl Campaign {
 
     /// Returns whether it has to rest, or it would be elected and fail again at once.
     pub(super) fn on_reply(&mut self, reply: Reply) -> bool {
-        let busy = self.busy.take();
-        match (reply, busy.and_then(|busy| self.held(&busy.tenure))) {
+        let tenure = self.busy.take().map(|busy| busy.tenure);
+        match (reply, tenure.as_ref().and_then(|tenure| self.held(tenure))) {
+            (Reply::Prepared(_), None) => {
+                let group = tenure.map(|tenure| tenure.group.to_string());
+                tracing::warn!(
+                    group,
+                    "the readiness callback has outlived its tenure: see the group's --prepare-deadline"
+                );
+            }
             (Reply::Prepared(true), Some(held)) => held.readiness = Readiness::Ready,
             (Reply::Prepared(false), Some(held)) => {
                 held.readiness = Readiness::Failed;

@@ -255,7 +255,13 @@ impl Driver {
             },
             Answer::Contended(_, _, Ok(())) => {}
             Answer::Contended(group, id, Err(error)) => match error.api_kind() {
-                Some(ApiErrorKind::UnknownGroup) => self.missing.push((group, id)),
+                Some(ApiErrorKind::UnknownGroup) => {
+                    let campaign = self.campaigns.get_mut(&group);
+                    if campaign.is_some_and(|it| std::mem::take(&mut it.was_elected)) {
+                        tracing::warn!(%group, "the group was deleted; creating it again with the default settings");
+                    }
+                    self.missing.push((group, id));
+                }
                 _ => self.on_refused(group, id, error),
             },
             Answer::Created(groups, Err(error))
@@ -310,6 +316,14 @@ impl Driver {
         // During an outage, the queue of requests must not grow.
         if now >= self.refresh_at && self.answers.is_empty() {
             self.refresh_at = now + REFRESH_INTERVAL;
+            if let Some(group) = self
+                .campaigns
+                .keys()
+                .next()
+                .filter(|_| self.closing.is_some())
+            {
+                tracing::warn!(%group, "this node closes, and waits for its work to return");
+            }
             self.change_all(|campaign| {
                 if !campaign.has_tenure() {
                     campaign.contend_again();

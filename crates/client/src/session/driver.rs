@@ -407,12 +407,17 @@ impl Driver {
             error.kind,
             ApiErrorKind::UnknownSession | ApiErrorKind::SessionRevoked
         );
+        let is_final = !error.kind.is_transient() && error.kind != ApiErrorKind::Internal;
         if self.session.is_some() {
-            if error.kind == ApiErrorKind::OtherCluster {
-                return self.give_up(&error);
-            }
+            // An open stream may merely have begun before authentication was turned on.
+            let is_final = is_final && matches!(self.link, Link::Connecting(_));
             if is_over {
                 return self.gone();
+            }
+            if error.kind == ApiErrorKind::OtherCluster
+                || is_final && self.shared.ends_when_refused.load(Ordering::Relaxed)
+            {
+                return self.give_up(&error);
             }
         } else if is_over {
             // An earlier attempt opened it, and it expired before its answer arrived.
@@ -423,7 +428,7 @@ impl Driver {
             if Instant::now() + Duration::from_millis(200) >= self.open_deadline {
                 return self.open_failed(Error::api("open a session", error));
             }
-        } else if !error.kind.is_transient() && error.kind != ApiErrorKind::Internal {
+        } else if is_final {
             return self.open_failed(Error::api("open a session", error));
         }
         self.broken(&error);

@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) taken: AtomicU64,
     /// Whether the session has asked for directives about shards.
     pub(crate) hosts_replicas: AtomicBool,
+    /// Whether a refusal to resume it ends it. Otherwise its owner may cure that, as by a password.
+    pub(crate) ends_when_refused: AtomicBool,
     /// How many offers it has made as an agent.
     pub(crate) offers: AtomicU64,
     /// As an agent: the latest start of its node's service that it has heard of.
@@ -128,6 +130,7 @@ impl Shared {
             client,
             taken: AtomicU64::new(0),
             hosts_replicas: AtomicBool::new(false),
+            ends_when_refused: AtomicBool::new(false),
             offers: AtomicU64::new(0),
             service_start: watch::Sender::default(),
             orders_heard: Mutex::new(None),

@@ -132,7 +132,7 @@ func (c *Conn) login(ctx context.Context, identity string) (string, error) {
 		return "", nil
 	case failure.Code() == codes.InvalidArgument:
 		message := "wrong name or password of user " + strconv.Quote(options.User)
-		return "", &Error{Code: "unauthenticated", Message: message}
+		return "", &Error{Code: "invalid", Message: message}
 	case failure.Code() == codes.ResourceExhausted:
 		return "", Transient("logging in: " + failure.Message())
 	}

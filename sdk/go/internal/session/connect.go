@@ -150,13 +150,13 @@ func open(ctx context.Context, client *rpc.Client, options Options, floor uint64
 }
 
 // resume attaches the session to a server again, beginning with this one. It fails only when the
-// session is over: a session outlives an outage of the servers.
+// session is over or refused: a session outlives an outage of the servers.
 func (s *Session) resume(server int) (*link, error) {
 	retry := s.client.NewRetry("resume the session")
 	retry.Round = 1
 	for ; ; server++ {
 		attached, err := s.resumeRound(server)
-		if err == nil || endsSession(err) {
+		if err == nil || endsResuming(err) {
 			return attached, err
 		}
 		if retry.Wait(s.ctx, err) != nil {
@@ -169,6 +169,12 @@ func (s *Session) resume(server int) (*link, error) {
 func endsSession(err error) bool {
 	isForeign := rpc.Code(err) == "other-cluster" && !rpc.IsTransient(err)
 	return isOver(err) || isForeign || errors.Is(err, rpc.ErrClosed)
+}
+
+// endsResuming also covers refusals of a new stream, which has logged in anew.
+func endsResuming(err error) bool {
+	code := rpc.Code(err)
+	return endsSession(err) || code != "" && code != "internal" && !rpc.IsTransient(err)
 }
 
 // resumeRound asks the servers with a stagger, and keeps the first that answers: rule 10.
@@ -201,7 +207,7 @@ func (s *Session) resumeRound(first int) (*link, error) {
 		case <-time.After(stagger):
 		case result := <-outcomes:
 			failed++
-			if result.err == nil || endsSession(result.err) || failed == s.client.Servers() {
+			if result.err == nil || endsResuming(result.err) || failed == s.client.Servers() {
 				return result.link, result.err
 			}
 		}

@@ -18,6 +18,11 @@ from quorate.v1.status_pb2 import ContractReply, ContractRequest
 
 log = logging.getLogger("quorate")
 
+_HINT = (
+    ". If the servers run, do they need TLS, another CA or a client certificate?"
+    " Keys must be RSA, P-256 or P-384."
+)
+
 CONTRACT = 1
 SERVICE = "/quorate.v1.Quorate/"
 ATTEMPT_TIMEOUT = 4.0
@@ -148,6 +153,8 @@ class Cluster:
             async with deadline(ATTEMPT_TIMEOUT, self.address(server)):
                 call, reply = await self._open(server, _LOGIN, request, LoginReply, "")
         except Error as error:
+            if error.code == "invalid" and "authentication failed" in error.message:
+                return Error("invalid", f"wrong name or password of user {request.name!r}")
             if "authentication is not enabled" not in error.message:
                 return error._during(f"log in as {request.name!r}")
             self._token = ""
@@ -233,7 +240,8 @@ class Retry:
             self._warn_at = now + 3
         elif now >= self._warn_at:
             self._warn_at = now + 30
-            log.warning("%s: %s; still trying", self._action, error)
+            hint = _HINT if error.code == "unreachable" else ""
+            log.warning("%s: %s; still trying%s", self._action, error, hint)
         self.server = (self.server + 1) % self._cluster.size
         self.failures += servers
         if error.retry_after is not None:

@@ -63,7 +63,7 @@ async def open_session(cluster: Cluster, node: NodeSpec, ttl: float, tokens: Tok
 
 
 async def resume_session(cluster: Cluster, retry: Retry, opened: Opened, processed: int) -> Stream:
-    """Asks several servers at once. Raises only if the session is lost."""
+    """Asks several servers at once. Raises only if the session is lost or refused."""
     request = Resume(session=opened.session, processed=processed)
     request.contract_min = request.contract_max = CONTRACT
     while True:
@@ -71,7 +71,7 @@ async def resume_session(cluster: Cluster, retry: Retry, opened: Opened, process
             async with deadline(min(max(opened.ttl_ms / 3000, 0.2), 2), "any server"):
                 return await _race(cluster, retry.server, NodeUp(resume=request), opened)
         except Error as error:
-            if _is_final(error):
+            if not cluster.may_retry(error):
                 raise
             await retry.failed(error, servers=cluster.size)
 
@@ -92,7 +92,7 @@ async def _race(cluster: Cluster, first: int, hello: NodeUp, opened: Opened) -> 
                 try:
                     return task.result()
                 except Error as error:
-                    if _is_final(error) or not (asked or servers):
+                    if not cluster.may_retry(error) or not (asked or servers):
                         raise
     finally:
         for task in asked:
@@ -103,10 +103,6 @@ async def _race(cluster: Cluster, first: int, hello: NodeUp, opened: Opened) -> 
 def _discard(task: asyncio.Task[Stream]) -> None:
     if not task.cancelled() and task.exception() is None:
         task.result().call.close()
-
-
-def _is_final(error: Error) -> bool:
-    return error.code in (*SESSION_OVER, "other-cluster")
 
 
 async def _resume(cluster: Cluster, server: int, hello: NodeUp, ours: Opened) -> Stream:

@@ -178,6 +178,8 @@ class Scheduler:
         fresh_for = (session.lease.valid_until if session else 0) - margin - now
         if self._was_fresh != (fresh_for > 0):
             self._was_fresh = fresh_for > 0
+            if self._runs and not self._was_fresh:
+                log.warning("the lease of node %r is running out; stopping", self._node.name)
             self._touch_all()
         if session:
             for event in session.lease.poll(now):
@@ -222,7 +224,12 @@ class Scheduler:
                 # The group may have been deleted, and a `Standing` does not say so.
                 self._contend_again(seat.group)
         elif not is_current and tenure in session.lease.held:
-            seat.term = Term(tenure)
+            seat.term, seat.was_elected = Term(tenure), True
+        elif event.kind is Kind.CONTINUE and seat.offer:
+            log.warning(
+                "a handover of %r has ended before the work returned: see its --handover-deadline",
+                seat.group,
+            )
         self._dirty[seat] = None
 
     def _expire_turns(self, now: float) -> None:
@@ -262,6 +269,12 @@ class Scheduler:
                 self.end(offer.campaign)
         elif outcome is not Outcome.SKIPPED and offer.campaign is seat.campaign:
             offer.term.is_ready = outcome is Outcome.DONE
+            if offer.term is not seat.term:
+                log.warning(
+                    "the readiness callback of %r has outlived its tenure: "
+                    "see the group's --prepare-deadline",
+                    seat.group,
+                )
             held = self._session and self._session.lease.held.get(offer.term.tenure)
             if held and held.part != PART_PREPARING and not offer.term.is_ready:
                 seat.is_paused = True
@@ -292,6 +305,9 @@ class Scheduler:
         if not seat or not seat.campaign or seat.campaign._entry != entry:
             return
         if error.code == "unknown-group":
+            if seat.was_elected:
+                seat.was_elected = False
+                log.warning("%r was deleted; creating it with the default settings", seat.group)
             self._creator.add(seat.group, readiness=seat.campaign._ready is not None)
         elif error.code == "group-deleting" or self._owner.cluster.may_retry(error):
             asyncio.get_running_loop().call_later(_PAUSE, self._contend_again, seat.group)

@@ -59,6 +59,7 @@ class Seat:
     is_paused: bool = False
     # The campaign's loop has not come to take its turn.
     is_absent: bool = False
+    was_elected: bool = False
 
     @property
     def is_unused(self) -> bool:

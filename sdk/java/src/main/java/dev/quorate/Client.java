@@ -55,7 +55,7 @@ public final class Client {
   /** The options of a client. A bad one throws {@link IllegalArgumentException}. */
   public static final class Builder {
     private List<String> endpoints;
-    private Endpoint.Tls tls = new Endpoint.Tls(null, null, null);
+    private Tls tls = new Tls(null, null, null);
     private LoginRequest login;
     private String identity;
 
@@ -73,14 +73,14 @@ public final class Client {
 
     /** The PEM file of the CA that verifies the servers. By default, the JVM's trust store. */
     public Builder caCertificate(Path file) {
-      tls = new Endpoint.Tls(Objects.requireNonNull(file), tls.certificate(), tls.key());
+      tls = new Tls(Objects.requireNonNull(file), tls.certificate(), tls.key());
       return this;
     }
 
     /** The PEM files of a client certificate and of its PKCS #8 key. */
     public Builder clientCertificate(Path certificate, Path key) {
       tls =
-          new Endpoint.Tls(
+          new Tls(
               tls.authority(), Objects.requireNonNull(certificate), Objects.requireNonNull(key));
       return this;
     }

@@ -77,8 +77,8 @@ final class Connector {
   }
 
   /**
-   * Tries until a server resumes the session. Throws if the session is gone, or all servers belong
-   * to another cluster. Null once not wanted.
+   * Tries until a server resumes the session. Throws if the session is gone, or waiting cannot cure
+   * a refusal. Null once not wanted.
    */
   Link resume(Link broken, long processed, BooleanSupplier isWanted) throws InterruptedException {
     var resume =
@@ -103,7 +103,7 @@ final class Connector {
   }
 
   private static boolean endsResuming(QuorateException error) {
-    return isGone(error) || error.is("other-cluster");
+    return !error.isTransient();
   }
 
   private Link ask(int server, NodeUp hello, long timeout, Consumer<Call<NodeUp, NodeDown>> onStart)

@@ -29,6 +29,7 @@ final class Contender {
   /** The session that was last asked to contend, or null after a withdrawal. */
   private Session contendsIn;
 
+  private boolean wasElected;
   private boolean isPaused;
   private boolean isEnding;
   private QuorateException error;
@@ -46,7 +47,26 @@ final class Contender {
 
   void onElected(Tenure elected) {
     tenure = elected;
+    wasElected = true;
     step();
+  }
+
+  void onHandoverCalledOff() {
+    if (task != null) {
+      warn("a handover has ended before the work returned: see the group's --handover-deadline");
+    }
+    step();
+  }
+
+  void onGroupUnknown() {
+    if (wasElected) {
+      wasElected = false;
+      warn("it was deleted; creating it again with the default settings");
+    }
+  }
+
+  private void warn(String message) {
+    Log.warn("group " + campaign.group + ": " + message);
   }
 
   /** {@code cause} may be null. The first error counts. */
@@ -174,6 +194,9 @@ final class Contender {
 
   private void onPrepared(boolean isReady) {
     if (task.tenure != tenure || tenure.isOver) {
+      if (!isEnding) {
+        warn("the readiness callback has outlived its tenure: see the group's --prepare-deadline");
+      }
       return;
     }
     if (isReady) {

@@ -151,7 +151,12 @@ final class Elections implements Session.Owner {
           session.release(tenure);
         }
       }
-      case DRAINING, CONTINUE, LOST -> {
+      case CONTINUE -> {
+        if (contender != null) {
+          contender.onHandoverCalledOff();
+        }
+      }
+      case DRAINING, LOST -> {
         if (contender != null) {
           contender.step();
         }
@@ -170,6 +175,7 @@ final class Elections implements Session.Owner {
             return;
           }
           if (error.is("unknown-group")) {
+            contender.onGroupUnknown();
             unknown.add(contender);
           } else if (error.isTransient() || error.is("group-deleting") || Connector.isGone(error)) {
             afterPause(contender::contendAgain);

@@ -1,34 +1,13 @@
 package dev.quorate;
 
-import io.grpc.ChannelCredentials;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
-import io.grpc.TlsChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.io.IOException;
-import java.nio.file.Path;
+import java.security.GeneralSecurityException;
 import java.util.regex.Pattern;
 
 /** One server's address, and how to connect to it. {@code tls} is null for plaintext. */
 record Endpoint(String host, int port, Tls tls) {
-  /** PEM files, each of which may be null. Each connection reads them, so they can be renewed. */
-  record Tls(Path authority, Path certificate, Path key) {
-    boolean isGiven() {
-      return authority != null || certificate != null;
-    }
-
-    ChannelCredentials read() throws IOException {
-      var credentials = TlsChannelCredentials.newBuilder();
-      if (authority != null) {
-        credentials.trustManager(authority.toFile());
-      }
-      if (certificate != null) {
-        credentials.keyManager(certificate.toFile(), key.toFile());
-      }
-      return credentials.build();
-    }
-  }
-
   private static final Pattern FORM =
       Pattern.compile("(?:(https?)://)?([\\w.-]+|\\[[\\p{XDigit}:.]+]):(\\d{1,5})/?");
 
@@ -52,18 +31,18 @@ record Endpoint(String host, int port, Tls tls) {
   /** A new channel. It connects with its first call. */
   ManagedChannel connect() {
     try {
-      var credentials = tls == null ? InsecureChannelCredentials.create() : tls.read();
-      return NettyChannelBuilder.forAddress(host, port, credentials)
+      var channel = NettyChannelBuilder.forAddress(host, port);
+      return (tls == null ? channel.usePlaintext() : channel.sslContext(tls.read()))
           .directExecutor()
           .disableRetry()
           .disableServiceConfigLookUp()
           // A `Standing` grows with the number of tenures.
           .maxInboundMessageSize(Integer.MAX_VALUE)
           .build();
-    } catch (IOException | IllegalArgumentException e) {
+    } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
       throw QuorateException.unavailable(
-          "cannot connect to %s: %s; certificates must be PEM files, and a key unencrypted PKCS #8"
-              .formatted(this, e.getMessage()));
+          "cannot connect to %s: %s; certificates and keys must be PEM files"
+              .formatted(this, e));
     }
   }
 

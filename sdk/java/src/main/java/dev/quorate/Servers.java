@@ -103,6 +103,9 @@ final class Servers {
     try (var call = identity.call(endpoint, Rpc.LOGIN, new Metadata(), login)) {
       fresh = call.take(TIMEOUT).getToken();
     } catch (QuorateException e) {
+      if (e.is("invalid") && e.getMessage().contains("authentication failed")) {
+        throw new QuorateException("invalid", "wrong name or password of user " + login.getName());
+      }
       if (!e.getMessage().contains("authentication is not enabled")) {
         throw e.during("log in as " + login.getName());
       }

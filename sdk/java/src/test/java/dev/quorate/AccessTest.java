@@ -3,6 +3,7 @@ package dev.quorate;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.quorate.v1.ContractRequest;
 import java.nio.file.Path;
@@ -15,7 +16,16 @@ class AccessTest {
 
   @Test
   void connectsWithTlsAndClientCertificate() throws Exception {
-    String request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 1";
+    connectWithKeys("ec -pkeyopt ec_paramgen_curve:P-256");
+  }
+
+  @Test
+  void connectsWithEd25519() throws Exception {
+    connectWithKeys("ed25519");
+  }
+
+  private void connectWithKeys(String type) throws Exception {
+    String request = "req -x509 -newkey " + type + " -noenc -days 1";
     openssl(request + " -subj /CN=ca -keyout ca.key -out ca.pem");
     for (String name : List.of("server", "client")) {
       openssl(
@@ -33,6 +43,9 @@ class AccessTest {
             "--client-tls-ca=" + folder.resolve("ca.pem"))) {
       var client = cluster.client().caCertificate(folder.resolve("ca.pem"));
       final Client anonymous = client.build();
+      client.clientCertificate(folder.resolve("client.pem"), folder.resolve("server.key"));
+      var mismatch = assertThrows(IllegalArgumentException.class, client::build);
+      assertTrue(mismatch.getMessage().contains("is not the key of"));
       client.clientCertificate(folder.resolve("client.pem"), folder.resolve("client.key"));
       leadOnce(client.build(), "g");
       leadOnce(client.endpoints("https://" + cluster.endpoints.getFirst()).build(), "g");
@@ -53,7 +66,8 @@ class AccessTest {
       }
       cluster.cli("access grant root admin");
       cluster.cli("access grant service node mine/");
-      Client client = cluster.client().login("service", "secret").build();
+      var login = cluster.client().login("service", "secret");
+      Client client = login.build();
       try (var early = Node.builder().client(client).start()) {
         early.campaign("mine/1", _ -> {}).await();
         cluster.cli("--user root --password secret access enable");
@@ -72,6 +86,16 @@ class AccessTest {
       // A change of the password ends the user's tokens.
       cluster.cli("--user root --password secret access set-password service", "secret");
       leadOnce(client, "mine/1");
+
+      try (var relay = new Relay(cluster.endpoints.getFirst());
+          var node = Node.builder().client(login.endpoints(relay.endpoint()).build()).start()) {
+        var runs = new Events<Leadership>();
+        final Campaign campaign = node.campaign("mine/1", Events.hold(runs));
+        runs.next();
+        cluster.cli("--user root --password secret access set-password service", "renewed");
+        relay.pointAt(cluster.endpoints.getFirst());
+        assertEquals("invalid", assertThrows(QuorateException.class, campaign::await).code());
+      }
     }
   }
 
