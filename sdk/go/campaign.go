@@ -164,6 +164,10 @@ func (c *campaign) isCallDue() bool {
 func (c *campaign) signalCall() {
 	switch held := c.call.tenure; {
 	case held != c.tenure:
+		if c.node.session != nil && !c.call.isLate {
+			c.call.isLate = true
+			c.warn("not contending until the code of an earlier tenure has returned")
+		}
 		c.call.stop(errTenureOver)
 	case held.phase == revoked:
 		c.call.stop(errRevoked)

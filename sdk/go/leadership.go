@@ -62,6 +62,7 @@ func (l *Leadership) TimeLeft() time.Duration {
 type call struct {
 	tenure    *tenure
 	isWork    bool
+	isLate    bool            // It has outlived its tenure, and that was logged.
 	finishCtx context.Context // A child of stopCtx.
 	stopCtx   context.Context
 	finish    context.CancelCauseFunc

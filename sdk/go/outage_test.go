@@ -3,10 +3,13 @@
 package quorate_test
 
 import (
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	quorate "quorate.dev/sdk/go"
 	"quorate.dev/sdk/go/internal/rpc"
@@ -71,6 +74,22 @@ func TestWorkGoesOnWhenItsServerFails(t *testing.T) {
 			must(t, first.ctx.Err())
 		})
 	}
+}
+
+func TestEndpointOfAnotherProgramIsPassedOver(t *testing.T) {
+	cluster, _ := setUp(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	stranger := grpc.NewServer()
+	go stranger.Serve(listener)
+	t.Cleanup(stranger.Stop)
+	client := connect(t, listener.Addr().String(), cluster.Endpoints[0])
+	node := newNode(t, client, quorate.NodeOptions{})
+	first := lead(t, node, "g").nextRun()
+	cluster.Kill(0)
+	cluster.Restart(0)
+	lead(t, node, "later").nextRun()
+	must(t, first.ctx.Err())
 }
 
 func TestExitDoesNotWaitForLostServers(t *testing.T) {

@@ -28,6 +28,8 @@ pub const IDENTITY_NONE: &str = "none";
 
 /// How long an endpoint counts as another cluster's. Longer than a round of retries.
 const FOREIGN_FOR: Duration = Duration::from_secs(10);
+/// gRPC's status for a method that a program does not have.
+const UNIMPLEMENTED: &str = "12";
 const POISON: &str = "no holder of this lock panics";
 
 /// The header's value.
@@ -153,6 +155,14 @@ impl ExpectedCluster {
             return Err(self.note_foreign(at, "it has an identity, but most endpoints have none"));
         }
         let Some(value) = value else {
+            let is_unknown_call = answer.status() == StatusCode::NOT_FOUND
+                || headers
+                    .get("grpc-status")
+                    .is_some_and(|it| it == UNIMPLEMENTED);
+            if sent.is_some() && is_unknown_call {
+                let message = format!("{} is no server of Quorate", self.endpoints[at].address);
+                return Err(ApiError::new(ApiErrorKind::Unreachable, message));
+            }
             return match sent.filter(|_| is_servers) {
                 None => Ok(()),
                 // Such a server has ignored the request's header too.

@@ -48,12 +48,13 @@
 //    the next server first, and one more after every 100 ms, or 1/32 of the TTL up to 1 s if that
 //    is longer. Keep the first stream that answers `Opened`, and cancel the others. Give a round a
 //    third of the TTL, between 200 ms and 2 s. After a failed round, wait a random time, up to a
-//    bound that doubles from 20 ms to 500 ms. Send `Open` to one server at a time, and allow it 3 s.
+//    bound that doubles from 20 ms to 500 ms. Send `Open` to one server at a time, and allow it
+//    3 s.
 // 11. `Open` and `Resume` fail by `Refused`, by `SessionGone`, or by the stream's status:
 //
 //    | Error                                 | `Open`                       | `Resume`        |
 //    |---------------------------------------|------------------------------|-----------------|
-//    | no code, or a code to retry; internal | retry, same `request_id`     | retry           |
+//    | to retry by service.proto; internal   | retry, same `request_id`     | retry           |
 //    | unauthenticated                       | log in again, and retry      | the same        |
 //    | `SessionGone`, unknown-session,       | retry, new `request_id`      | rule 6          |
 //    | session-revoked                       |                              |                 |

@@ -7,8 +7,8 @@
 // that it joined, and an offset that rises with each write. Compare tokens first. A *member* is a
 // copy in the shard's replica set.
 //
-// A set has *fixed slots* if the `prefer` of its group spec has the label `quorate/fixed-slots`. Its
-// shards are never split or merged, so its nodes can leave out rules 14 and 16.
+// A set has *fixed slots* if the `prefer` of its group spec has the label `quorate/fixed-slots`.
+// Its shards are never split or merged, so its nodes can leave out rules 14 and 16.
 //
 // `sdk/vectors` has recorded inputs and outputs of these rules, for a host's tests.
 //

@@ -43,14 +43,16 @@
 // that the call may have been applied. Retry after those, and after the codes `overloaded`,
 // `no-leader`, `behind`, `witness`, `shutting-down` and `unknown-outcome`: at the next server at
 // once, or after `quorate-retry-after-ms`, and with a growing random pause once all have failed.
-// Allow a server 4 s, which is a little longer than it waits for a leader.
+// Allow a server 4 s, which is a little longer than it waits for a leader. Any other status without
+// `quorate-error`, except INVALID_ARGUMENT, may come from a proxy or from another program at that
+// address: treat the endpoint as down.
 //
 // # Logging in
 //
-// A caller is the common name of its client certificate, or a user with a password. For a user, send
-// a `LoginRequest` to etcd's method `/etcdserverpb.Auth/Authenticate` on the same port. Put the
-// token of the `LoginReply` into the header `token` of each call and stream, at any server. After
-// `unauthenticated`, log in again. A wrong name or password is INVALID_ARGUMENT. While
+// A caller is the common name of its client certificate, or a user with a password. For a user,
+// send a `LoginRequest` to etcd's method `/etcdserverpb.Auth/Authenticate` on the same port. Put
+// the token of the `LoginReply` into the header `token` of each call and stream, at any server.
+// After `unauthenticated`, log in again. A wrong name or password is INVALID_ARGUMENT. While
 // authentication is off, logging in fails with FAILED_PRECONDITION and "authentication is not
 // enabled": go on without a token, and log in again after `permission-denied`.
 //
@@ -58,9 +60,9 @@
 //
 // Set the header `quorate-cluster-identity` to `unknown` until an answer has an identity in the same
 // header, and to that identity from then on. A server of another cluster answers `other-cluster`.
-// An address may have passed to another cluster, so first call `Contract` at all endpoints, and take
-// the most frequent identity; even errors have the header. The answers `unknown` and `none`, and an
-// answer without the header, name no identity.
+// An address may have passed to another cluster, so first call `Contract` at all endpoints, and
+// take the most frequent identity; even errors have the header. The answers `unknown` and `none`,
+// and an answer without the header, name no identity.
 //
 // # Retries
 //

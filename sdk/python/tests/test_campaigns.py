@@ -120,6 +120,28 @@ def test_an_error_after_a_stop_is_logged_and_the_campaign_goes_on(
         assert second.token > first.token
 
 
+def test_a_handover_waits_for_the_readiness_callback(
+    servers: Servers, node: Node, rival: Node, group: str
+) -> None:
+    servers.run("group", "create", group)
+    has_begun, may_return = threading.Event(), threading.Event()
+
+    def ready(_token: int) -> bool:
+        has_begun.set()
+        return may_return.wait(PATIENCE)
+
+    Worker(node.campaign(group, ready=ready))
+    assert has_begun.wait(PATIENCE)
+    successor = Worker(rival.campaign(group))
+    until(lambda: rival.name in contenders(servers, group))
+    servers.run("group", "transfer", group, "--no-wait")
+    # Directives and requests keep their order, so an early release would precede this.
+    Worker(node.campaign(f"{group}-later")).next_run()
+    assert servers.query("group", "show", group)["group"]["state"]["phase"] == "draining"
+    may_return.set()
+    successor.next_run()
+
+
 def test_a_leadership_must_be_entered(node: Node, group: str) -> None:
     runs = iter(node.campaign(group))
     with pytest.raises(RuntimeError, match="with leadership"):

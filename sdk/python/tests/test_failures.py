@@ -2,8 +2,10 @@
 
 import logging
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import grpc
 import pytest
 from servers import PATIENCE, Relay, Servers, processes, until
 from workers import Worker
@@ -41,6 +43,20 @@ def test_requests_survive_broken_connections(servers: Servers, group: str) -> No
             relay.disconnect()
             worker.next_run()
         assert first.should_continue()
+
+
+def test_an_endpoint_of_another_program_is_passed_over(servers: Servers, group: str) -> None:
+    stranger = grpc.server(ThreadPoolExecutor(1))
+    address = f"127.0.0.1:{stranger.add_insecure_port('127.0.0.1:0')}"
+    stranger.start()
+    try:
+        with Relay(servers.endpoints[0]) as relay, Node([address, relay.endpoint], ttl=20) as node:
+            first = Worker(node.campaign(group)).next_run()
+            relay.disconnect()
+            Worker(node.campaign(f"{group}/later")).next_run()
+            assert first.should_continue()
+    finally:
+        stranger.stop(None)
 
 
 def test_a_node_closes_while_no_server_answers(servers: Servers, group: str) -> None:

@@ -315,3 +315,27 @@ async fn node_with_an_outdated_password_ends_with_an_error() {
     drop(hold);
     assert!(soon(a.task).await.unwrap().is_err());
 }
+
+#[tokio::test]
+async fn endpoint_of_another_program_is_passed_over() {
+    let mut cluster = Cluster::single();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let stranger = listener.local_addr().unwrap().to_string();
+    let incoming = tonic::transport::server::TcpIncoming::from(listener);
+    let routes = tonic::service::Routes::default();
+    let server = tonic::transport::Server::builder().add_routes(routes);
+    tokio::spawn(server.serve_with_incoming(incoming));
+    let client = Client::lazy([stranger, cluster.endpoint(0)], ClientOptions::default()).unwrap();
+    // A new cluster gets its identity a moment after its first leader.
+    let learner = cluster.client();
+    let _node = learner.node(NodeOptions::default());
+    soon(learner.learned_identity()).await;
+    let mut a = Campaign::start(&client, "a");
+    let (run, _hold) = a.next_run().await;
+    cluster.kill_server(0);
+    cluster.start_server(0);
+    soon(a.node.lead("later", async |_| Ok::<_, Error>(())))
+        .await
+        .unwrap();
+    assert!(run.should_continue());
+}

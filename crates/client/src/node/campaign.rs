@@ -57,6 +57,8 @@ struct Busy {
 pub(super) struct Requests {
     /// `true`: contend. `false`: withdraw.
     pub(super) contends: Option<bool>,
+    /// It withdraws because its code has outlived a tenure.
+    pub(super) is_late: bool,
     /// To be sent after the withdrawal.
     pub(super) release: Option<Leadership>,
 }
@@ -191,7 +193,7 @@ impl Campaign {
         let is_willing = self.end.is_none() && !self.is_resting && !is_late;
         let mut requests = Requests::default();
         if self.is_contending.replace(is_willing) != Some(is_willing) {
-            requests.contends = Some(is_willing);
+            (requests.contends, requests.is_late) = (Some(is_willing), is_late);
         }
         let phase = self.tenure.as_ref().map(|it| it.phase);
         let is_leaving = !is_willing || matches!(phase, Some(Phase::Draining | Phase::Revoked));

@@ -354,7 +354,12 @@ impl Driver {
                     let answer = decided.map(move |result| Answer::Contended(group, id, result));
                     self.answers.push(answer.boxed());
                 }
-                Some((false, _)) => withdrawn.push(group.clone()),
+                Some((false, _)) => {
+                    if requests.is_late {
+                        tracing::warn!(%group, "not contending until the code of an earlier tenure has returned");
+                    }
+                    withdrawn.push(group.clone());
+                }
                 None => {}
             }
             let ended = campaign.is_over().then(|| self.campaigns.remove(&group));

@@ -22,7 +22,8 @@ pub(super) async fn open(
     mut options: SessionOptions,
 ) -> Result<(Session, SessionEvents), Error> {
     options.open_timeout = ATTEMPT;
-    let mut name_wait = NAME_WAIT_MIN.max(options.ttl.saturating_mul(3));
+    let name_wait_max = NAME_WAIT_MIN.max(options.ttl.saturating_mul(3));
+    let mut name_wait = name_wait_max;
     let mut warn_at = Instant::now();
     loop {
         if !(options.health)() {
@@ -42,7 +43,11 @@ pub(super) async fn open(
         match error.kind() {
             // The node's last session may have yet to expire.
             ErrorKind::Conflict if name_wait > ATTEMPT => name_wait -= ATTEMPT,
-            ErrorKind::Retry | ErrorKind::Unknown => client.pass_over(client.preferred()),
+            ErrorKind::Retry | ErrorKind::Unknown => {
+                // That session does not expire during an outage.
+                name_wait = name_wait_max;
+                client.pass_over(client.preferred());
+            }
             _ => return Err(error),
         }
         if Instant::now() >= warn_at {

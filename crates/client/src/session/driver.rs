@@ -32,6 +32,8 @@ const BACKLOG_MAX: usize = 100_000;
 const HASTY_ATTEMPTS: usize = 5;
 /// While an agent's keep-alives are held back: how often to look whether they may go on.
 const ORDERS_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// How long one server may take to open a session.
+const OPEN_ATTEMPT_MAX: Duration = Duration::from_secs(3);
 /// How long the driver tries to close a dropped session.
 const ABANDON_MAX: Duration = Duration::from_secs(2);
 
@@ -71,6 +73,8 @@ pub(super) struct Driver {
     opening: Option<oneshot::Sender<Result<Opened, Error>>>,
     open_deadline: Instant,
     open_id: RequestId,
+    /// The last refusal because the node's name is in use, and when it came.
+    name_in_use: Option<(Instant, ApiError)>,
     session: Option<(SessionKey, ClusterId)>,
     floor: Floor,
     ttl: Duration,
@@ -113,6 +117,7 @@ impl Driver {
             opening: Some(opening),
             open_deadline: now + options.open_timeout,
             open_id: request_id(),
+            name_in_use: None,
             session: None,
             ttl: options.ttl,
             failures: 0,
@@ -186,7 +191,14 @@ impl Driver {
                 "open a session: no server answered within {:?}",
                 self.options.open_timeout
             );
-            self.open_failed(Error::new(ErrorKind::Retry, what));
+            // The last attempts may have gone to servers that are down.
+            let in_use = self.name_in_use.take();
+            self.open_failed(
+                match in_use.filter(|(at, _)| now - *at < OPEN_ATTEMPT_MAX) {
+                    Some((_, error)) => Error::api("open a session", error),
+                    None => Error::new(ErrorKind::Retry, what),
+                },
+            );
         }
         if self.over {
             return self.tell();
@@ -317,7 +329,7 @@ impl Driver {
         };
         // Long enough for an answer through the leader, short enough for another try.
         let timeout = match self.session {
-            None => Duration::from_secs(3),
+            None => OPEN_ATTEMPT_MAX,
             // A load balancer may choose the silent server again, and the lease is running out.
             Some(_) if self.client.server_count() == 1 && self.failures <= HASTY_ATTEMPTS => {
                 self.pace.hasty_timeout()
@@ -425,9 +437,7 @@ impl Driver {
         } else if error.kind == ApiErrorKind::NodeLive {
             // The refusal is remembered under its request id, so a new attempt needs a new id.
             self.open_id = request_id();
-            if Instant::now() + Duration::from_millis(200) >= self.open_deadline {
-                return self.open_failed(Error::api("open a session", error));
-            }
+            self.name_in_use = Some((Instant::now(), error.clone()));
         } else if is_final {
             return self.open_failed(Error::api("open a session", error));
         }

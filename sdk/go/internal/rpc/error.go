@@ -82,11 +82,10 @@ func fromStatus(err error, answer metadata.MD) *Error {
 		Message:      failure.Message(),
 		RetryAfterMs: &wait,
 	})
-	switch failure.Code() {
-	case codes.Unavailable:
+	// Without a code, it may come from a proxy or from another program at that address.
+	isForeign := refusal.Code == "" && failure.Code() != codes.InvalidArgument
+	if isForeign || failure.Code() == codes.Unavailable {
 		refusal.transient = true
-	case codes.DeadlineExceeded, codes.Canceled, codes.Unknown, codes.Internal:
-		refusal.transient = refusal.Code == ""
 	}
 	return refusal
 }

@@ -37,8 +37,7 @@ func (r *Retry) Wait(ctx context.Context, failure error) error {
 	r.failures++
 	if ctx.Err() == nil && time.Now().After(r.warnAt) {
 		r.warnAt = time.Now().Add(warnEvery)
-		r.client.Logger().Warn("quorate: still trying", "task", r.task, "error", failure,
-			"hint", "if the servers run, do they need TLS, another CA or a client certificate?")
+		r.client.Logger().Warn("quorate: still trying", "task", r.task, "error", failure)
 	}
 	pause := RetryAfter(failure)
 	if pause == 0 && r.failures >= r.Round {

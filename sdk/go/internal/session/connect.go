@@ -142,6 +142,9 @@ func open(ctx context.Context, client *rpc.Client, options Options, floor uint64
 			request.RequestId = rpc.NewRequestID()
 		case !rpc.IsTransient(err) && rpc.Code(err) != "internal":
 			return nil, err
+		case rpc.Code(err) == "":
+			err = fmt.Errorf("%w; if the servers run, do they need TLS, another CA or another "+
+				"client certificate?", err)
 		}
 		if err := retry.Wait(ctx, err); err != nil {
 			return nil, err

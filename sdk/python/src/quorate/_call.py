@@ -27,15 +27,6 @@ _CHANNEL_OPTIONS = (
     ("grpc.enable_retries", 0),
     ("grpc.enable_http_proxy", 0),
 )
-# For errors that have no code of Quorate.
-_CODES = {
-    grpc.StatusCode.CANCELLED: "unreachable",
-    grpc.StatusCode.DEADLINE_EXCEEDED: "unreachable",
-    grpc.StatusCode.INTERNAL: "unreachable",
-    grpc.StatusCode.UNAVAILABLE: "unreachable",
-    grpc.StatusCode.UNKNOWN: "unreachable",
-    grpc.StatusCode.INVALID_ARGUMENT: "invalid",
-}
 
 
 class Call[Reply: Message]:
@@ -116,7 +107,8 @@ class Call[Reply: Message]:
         if code := trailers.get("quorate-error"):
             wait = trailers.get("quorate-retry-after-ms", "")
             return Error(code, details, int(wait) / 1000 if wait.isdecimal() else None)
-        code = _CODES.get(status, status.name.lower().replace("_", "-"))
+        # It may come from a proxy, or from another program at that address.
+        code = "invalid" if status is grpc.StatusCode.INVALID_ARGUMENT else "unreachable"
         return Error(code, f"{self.address}: {details}")
 
 

@@ -18,11 +18,6 @@ from quorate.v1.status_pb2 import ContractReply, ContractRequest
 
 log = logging.getLogger("quorate")
 
-_HINT = (
-    ". If the servers run, do they need TLS, another CA or a client certificate?"
-    " Keys must be RSA, P-256 or P-384."
-)
-
 CONTRACT = 1
 SERVICE = "/quorate.v1.Quorate/"
 ATTEMPT_TIMEOUT = 4.0
@@ -221,8 +216,9 @@ class Cluster:
 class Retry:
     """Walks through the servers, pauses once all have failed, and logs an outage."""
 
-    def __init__(self, cluster: Cluster, action: str) -> None:
+    def __init__(self, cluster: Cluster, action: str, hint: str = "") -> None:
         self._cluster = cluster
+        self._hint = hint
         self._action = action
         self.reset()
 
@@ -240,7 +236,7 @@ class Retry:
             self._warn_at = now + 3
         elif now >= self._warn_at:
             self._warn_at = now + 30
-            hint = _HINT if error.code == "unreachable" else ""
+            hint = self._hint if error.code == "unreachable" else ""
             log.warning("%s: %s; still trying%s", self._action, error, hint)
         self.server = (self.server + 1) % self._cluster.size
         self.failures += servers

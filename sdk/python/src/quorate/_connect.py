@@ -15,6 +15,10 @@ from quorate.v1.node_pb2 import NodeDown, NodeUp, Open, Opened, Resume
 SESSION_OVER = ("unknown-session", "session-revoked")
 _OPEN_TIMEOUT = 3.0
 _NAME_IN_USE_MIN = 15.0
+_TLS_HINT = (
+    ". If the servers run, do they need TLS (with RSA, P-256 or P-384 keys),"
+    " another CA or another client certificate?"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +31,7 @@ async def open_session(cluster: Cluster, node: NodeSpec, ttl: float, tokens: Tok
     """Asks one server at a time. Raises a refusal that waiting cannot cure."""
     request = Open(ttl_ms=round(ttl * 1000), node=node, request_id=os.urandom(16))
     request.contract_min = request.contract_max = CONTRACT
-    retry = Retry(cluster, "open a session")
+    retry = Retry(cluster, "open a session", _TLS_HINT)
     name_deadline = None
     while True:
         try:

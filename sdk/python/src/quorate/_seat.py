@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from quorate._campaign import Campaign
+from quorate._cluster import log
 from quorate._leadership import Leadership, Outcome, Turn
 from quorate._lease import Tenure
 from quorate._session import Session
@@ -60,6 +61,8 @@ class Seat:
     # The campaign's loop has not come to take its turn.
     is_absent: bool = False
     was_elected: bool = False
+    # A turn has outlived its tenure, and that was logged.
+    is_late: bool = False
 
     @property
     def is_unused(self) -> bool:
@@ -75,10 +78,13 @@ class Seat:
                 now.session.requests.contend(wanted._entry)
             else:
                 now.session.requests.withdraw(self.group)
+        if is_outlived and now.session and not self.is_late:
+            log.warning("not contending for %r until its earlier code has returned", self.group)
+        self.is_late = is_outlived and now.session is not None
         if self.offer and isinstance(self.offer.turn, Leadership):
             self._signal(now, self.offer, self.offer.turn)
-            if not is_outlived:
-                return None
+        if self.offer and not is_outlived:
+            return None
         if now.session and self.term and not self.term.is_released:
             return self._hold(now, now.session, self.term, wanted)
         return None
@@ -93,7 +99,7 @@ class Seat:
     def _hold(
         self, now: Situation, session: Session, term: Term, wanted: Campaign | None
     ) -> Offer | None:
-        """Decides about a tenure that has no run."""
+        """Decides about a tenure in which none of the user's code runs."""
         held = session.lease.held[term.tenure]
         is_ready = term.is_ready
         if not wanted:

@@ -6,7 +6,6 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
-import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -104,18 +103,12 @@ final class Call<Q, R> implements AutoCloseable {
       boolean isUnknown = status.getCode() == Status.Code.UNAVAILABLE && !error.isTransient();
       return isUnknown ? new QuorateException("unavailable", message, waitMs, null) : error;
     }
-    return switch (status.getCode()) {
-      case OK, UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, UNKNOWN, INTERNAL, RESOURCE_EXHAUSTED ->
-          QuorateException.unavailable(
-              endpoint
-                  + ": "
-                  + message
-                  + (status.getCause() == null ? "" : ": " + status.getCause()));
-      case INVALID_ARGUMENT -> new QuorateException("invalid", message);
-      default ->
-          new QuorateException(
-              status.getCode().name().toLowerCase(Locale.ROOT).replace('_', '-'), message);
-    };
+    if (status.getCode() == Status.Code.INVALID_ARGUMENT) {
+      return new QuorateException("invalid", message);
+    }
+    // It may come from a proxy, or from another program at that address.
+    String cause = status.getCause() == null ? "" : ": " + status.getCause();
+    return QuorateException.unavailable(endpoint + ": " + message + cause);
   }
 
   private final class Listener extends ClientCall.Listener<R> {

@@ -17,6 +17,8 @@ final class Connector {
   /** A stream whose first answer was {@code Opened}. */
   record Link(Call<NodeUp, NodeDown> call, Opened opened, int server) {}
 
+  private static final String TLS_HINT =
+      "; if the servers run, do they need TLS, another CA or another client certificate?";
   private static final long OPEN_TIMEOUT = 3 * Clock.SECOND;
 
   private final Settings settings;
@@ -70,7 +72,8 @@ final class Connector {
         if (needsNewId) {
           open.setRequestId(Rpc.requestId());
         }
-        retries.after(e);
+        retries.after(
+            e.is("unavailable") ? QuorateException.unavailable(e.getMessage() + TLS_HINT) : e);
       }
     }
     return null;

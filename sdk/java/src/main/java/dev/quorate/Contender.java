@@ -25,6 +25,7 @@ final class Contender {
 
   private Tenure prepared;
   private Task task;
+  private Task reportedLate;
 
   /** The session that was last asked to contend, or null after a withdrawal. */
   private Session contendsIn;
@@ -106,6 +107,10 @@ final class Contender {
     } else if (session != null && !isWilling && contendsIn == session) {
       contendsIn = null;
       session.requests.withdraw(campaign.group);
+    }
+    if (isOutlived && session != null && task != reportedLate) {
+      reportedLate = task;
+      warn("not contending until the code of an earlier tenure has returned");
     }
     if (task != null) {
       steerTask(isOutlived);

@@ -45,6 +45,9 @@ public final class LeaderLatch implements AutoCloseable {
     /** Somebody may have begun work whose end the latch will not learn. */
     volatile boolean wasPolled;
 
+    /** The thread that calls {@code isLeader}, until those calls return. Guarded by the lock. */
+    Thread starter = Thread.currentThread();
+
     Term(Run run) {
       this.run = run;
     }
@@ -217,6 +220,10 @@ public final class LeaderLatch implements AutoCloseable {
     }
     var told = List.copyOf(listeners);
     told.forEach(listener -> tell(() -> listener.isLeader(run)));
+    synchronized (lock) {
+      current.starter = null;
+      Thread.interrupted();
+    }
     uninterruptibly(run::awaitFinish);
     long askedAt = System.nanoTime();
     told.forEach(listener -> tell(listener::notLeader));
@@ -249,6 +256,9 @@ public final class LeaderLatch implements AutoCloseable {
   private void stopHolds(Term ending) {
     synchronized (lock) {
       ending.holds.forEach(hold -> hold.stopped.complete(null));
+      if (ending.starter != null) {
+        ending.starter.interrupt();
+      }
     }
   }
 

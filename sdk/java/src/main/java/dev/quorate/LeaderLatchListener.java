@@ -5,7 +5,10 @@ package dev.quorate;
  * thread. An exception ends the latch, so that it does not lead with nothing running.
  */
 public interface LeaderLatchListener {
-  /** Start the work, and return. */
+  /**
+   * Start the work, and return: {@link #notLeader} waits for that. The thread is interrupted if the
+   * work has to stop meanwhile.
+   */
   void isLeader(Leadership leadership);
 
   /**

@@ -13,6 +13,7 @@ import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /**
  * One process of your service: it has one session at a time, and campaigns for any number of
@@ -30,7 +31,7 @@ import java.util.function.Consumer;
  * }
  */
 public final class Node implements AutoCloseable {
-  /** The default deadline of a handover. Work that calls {@code System.exit} never returns. */
+  /** The default deadline of a handover. */
   private static final long EXIT_TIMEOUT_SECONDS = 30;
 
   private final Elections elections;
@@ -135,7 +136,21 @@ public final class Node implements AutoCloseable {
 
   private void closeAtExit() {
     beginClosing();
-    elections.closed.copy().completeOnTimeout(null, EXIT_TIMEOUT_SECONDS, TimeUnit.SECONDS).join();
+    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(EXIT_TIMEOUT_SECONDS);
+    while (!elections.closed.isDone() && System.nanoTime() - deadline < 0) {
+      elections.closed.copy().completeOnTimeout(null, 100, TimeUnit.MILLISECONDS).join();
+      var left = List.copyOf(elections.campaigns.values());
+      if (!left.isEmpty() && left.stream().allMatch(Node::hasCalledExit)) {
+        return;
+      }
+    }
+  }
+
+  /** Work that calls {@code System.exit} waits for the hooks, and never returns. */
+  private static boolean hasCalledExit(Campaign campaign) {
+    return campaign.workers.stream()
+        .flatMap(worker -> Stream.of(worker.getStackTrace()))
+        .anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"));
   }
 
   private void installHook() {
@@ -216,7 +231,8 @@ public final class Node implements AutoCloseable {
 
     /**
      * Closes the node in a shutdown hook, as at Ctrl-C and SIGTERM. The hook waits up to 30 s for
-     * the work. After that the JVM exits, and the lease runs out.
+     * the work, unless that has called {@code System.exit}. Then the JVM exits, and the lease runs
+     * out.
      */
     public Builder closeOnExit() {
       closesOnExit = true;

@@ -6,8 +6,6 @@ import java.util.concurrent.TimeUnit;
 /** Paces the attempts of one action, and logs why they fail after 3 s and then every 30 s. */
 final class Retries {
   private static final long BOUND_MAX = 500 * Clock.MILLISECOND;
-  private static final String HINT =
-      "; if the servers run, do they need TLS, another CA or a client certificate?";
 
   private final String action;
   private final int attemptsPerRound;
@@ -24,8 +22,7 @@ final class Retries {
   void after(QuorateException error) throws InterruptedException {
     if (System.nanoTime() - logAt >= 0) {
       logAt = System.nanoTime() + 30 * Clock.SECOND;
-      String hint = error.is("unavailable") ? HINT : "";
-      Log.warn("still trying to " + action + ": " + error.getMessage() + hint);
+      Log.warn("still trying to " + action + ": " + error.getMessage());
     }
     long pause = error.retryAfter();
     if (++failures % attemptsPerRound == 0) {

@@ -6,6 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.quorate.v1.ContractRequest;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -121,6 +123,22 @@ class AccessTest {
         relay.pointAt(foreign);
         assertEquals("other-cluster", assertThrows(QuorateException.class, campaign::await).code());
       }
+    }
+  }
+
+  @Test
+  void passesOverTheEndpointOfAnotherProgram() throws Exception {
+    var loopback = new InetSocketAddress("127.0.0.1", 0);
+    var stranger = NettyServerBuilder.forAddress(loopback).build().start();
+    try (var relay = new Relay(Cluster.shared().endpoints.getFirst())) {
+      var client = Client.builder().endpoints("127.0.0.1:" + stranger.getPort(), relay.endpoint());
+      try (var node = Node.builder().client(client.build()).start()) {
+        node.campaign("stranger", _ -> {}).await();
+        relay.breakConnections();
+        node.campaign("stranger", _ -> {}).await();
+      }
+    } finally {
+      stranger.shutdownNow();
     }
   }
 

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
 class LeaderLatchTest {
@@ -99,6 +100,26 @@ class LeaderLatchTest {
       try (var hold = latch.acquire()) {
         assertTrue(hold.token() > token);
       }
+    }
+  }
+
+  @Test
+  void stopInterruptsSlowListener() throws Exception {
+    Runnable slow =
+        () -> {
+          while (!Thread.currentThread().isInterrupted()) {
+            LockSupport.park();
+          }
+        };
+    try (var node = cluster.node("slow").start();
+        var latch = new LeaderLatch(node, "slow")) {
+      var listener = new Listener(slow, () -> {});
+      latch.addListener(listener);
+      latch.start();
+      events.expect("isLeader");
+      latch.removeListener(listener);
+      cluster.cli("group transfer slow --force --no-wait");
+      events.expect("notLeader");
     }
   }
 

@@ -48,7 +48,7 @@ final class Relay implements AutoCloseable {
     breakConnections();
   }
 
-  private void breakConnections() throws IOException {
+  void breakConnections() throws IOException {
     while (!sockets.isEmpty()) {
       sockets.remove().close();
     }
