@@ -8,6 +8,5 @@ mod planted;
 mod planted_checkers;
 mod scenarios;
 mod stores;
-#[cfg(test)] // Lets its helpers unwrap, as tests may.
 mod vectors;
 mod worlds;

@@ -4,6 +4,11 @@
 //! The simulator supplies only inputs. Results always come from a replay of the written lines, so
 //! that a line holds all that its results depend on.
 
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests are tests, too, but clippy exempts only the functions themselves"
+)]
+
 mod hindrance;
 mod json;
 mod lease;
