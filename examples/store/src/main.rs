@@ -20,9 +20,7 @@ async fn main() -> anyhow::Result<()> {
             "usage: [QUORATE_ENDPOINTS=URL,...] [STORE_RULES=FILE] quorate-store NODE ZONE DIRECTORY"
         );
     };
-    let endpoints = std::env::var("QUORATE_ENDPOINTS");
-    let endpoints = endpoints.unwrap_or_else(|_| "http://127.0.0.1:2379".to_owned());
-    let endpoints: Vec<String> = endpoints.split(',').map(str::to_owned).collect();
+    let endpoints = quorate_client::default_endpoints();
     let client = Client::lazy(&endpoints, ClientOptions::default())?;
     let set = quorate_store::set();
     let spec = quorate_store::spec(600_000);
