@@ -1,5 +1,5 @@
 //! The four SDKs as real processes in the same groups: a trial with faults, and a benchmark. Each
-//! SDK brings a trial node (docs/internals/sdks.md#the-trial-node).
+//! SDK has a test program (docs/internals/sdks.md#the-trial-node).
 
 mod faults;
 mod judge;

@@ -111,7 +111,7 @@ impl Judge {
     }
 
     /// Checks that a node has finished, under its lease, all jobs that it began since a time.
-    /// Returns how many runs it has handed over.
+    /// Returns how many calls of its work have ended since then.
     pub(super) fn check_drained(&self, node: &str, since: Nanos) -> anyhow::Result<usize> {
         let mut count = 0;
         for (group, runs) in &self.runs {

@@ -69,7 +69,7 @@ pub(super) struct Requests {
 /// - While it is `busy`, it does not release that code's tenure, and orders no other code to run.
 #[derive(Debug)]
 pub(super) struct Campaign {
-    /// Tells it from an earlier campaign for the same group.
+    /// Distinguishes it from an earlier campaign for the same group.
     pub(super) id: u64,
     pub(super) contender: ContenderSpec,
     /// For the group, if it has to be created.
@@ -79,6 +79,7 @@ pub(super) struct Campaign {
     pub(super) end: Option<Result<(), Error>>,
     /// It stays out of elections for a moment.
     pub(super) is_resting: bool,
+    /// If so, an unknown group was deleted, which is worth a warning.
     pub(super) was_elected: bool,
     /// What the session was last asked for; `None` if that has to be repeated.
     is_contending: Option<bool>,
@@ -116,12 +117,12 @@ impl Campaign {
         self.end.is_some() && self.busy.is_none() && self.tenure.is_none()
     }
 
-    /// Has it end with this result, unless it has one.
+    /// Ends the campaign. The first result counts.
     pub(super) fn finish(&mut self, result: Result<(), Error>) {
         self.end.get_or_insert(result);
     }
 
-    /// The servers may not know that it contends.
+    /// Makes the next `settle` repeat the request to contend or withdraw.
     pub(super) fn contend_again(&mut self) {
         self.is_contending = None;
     }
@@ -160,7 +161,7 @@ impl Campaign {
         (self.tenure, self.is_contending) = (None, None);
     }
 
-    /// Returns whether it has to rest, or it would be elected and fail again at once.
+    /// Returns whether the campaign must pause: otherwise it would be elected and fail again.
     pub(super) fn on_reply(&mut self, reply: Reply) -> bool {
         let tenure = self.busy.take().map(|busy| busy.tenure);
         match (reply, tenure.as_ref().and_then(|tenure| self.held(tenure))) {
@@ -204,7 +205,7 @@ impl Campaign {
                 run.tell(Signal::Finish);
             }
         }
-        // Late code belongs to an earlier tenure, so nothing has acted under this one.
+        // If user code still runs for an earlier tenure, none has run for this one: release it.
         if is_late || is_leaving && self.busy.is_none() {
             requests.release = self.tenure.take().map(|it| it.leadership);
         } else if self.busy.is_none() {

@@ -9,9 +9,9 @@ use crate::client::Client;
 use crate::error::{Error, ErrorKind};
 use crate::session::{Session, SessionEvents, SessionOptions};
 
-/// One attempt; a little longer than the session gives one server.
+/// Timeout of one attempt. A little longer than that of one server, so that a second is tried.
 const ATTEMPT: Duration = Duration::from_secs(4);
-/// How long the name may be in use, unless three TTLs are longer.
+/// How long to wait for another session to free the node's name: this, or three TTLs if longer.
 const NAME_WAIT_MIN: Duration = Duration::from_secs(15);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 const HEALTH_INTERVAL: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ pub(super) async fn open(
         }
         let error = match client.open_session(options.clone()).await {
             Ok((session, events)) => {
-                // Opening the next one then fails with the reason.
+                // After a refused resume, opening the next session reports the refusal.
                 (session.shared().ends_when_refused).store(true, Ordering::Relaxed);
                 return Ok((session, events));
             }

@@ -48,7 +48,8 @@ pub(crate) struct Shared {
     pub(crate) taken: AtomicU64,
     /// Whether the session has asked for directives about shards.
     pub(crate) hosts_replicas: AtomicBool,
-    /// Whether a refusal to resume it ends it. Otherwise its owner may cure that, as by a password.
+    /// Whether a refused resume ends the session. If not, it retries: its owner may set a new
+    /// password meanwhile.
     pub(crate) ends_when_refused: AtomicBool,
     /// How many offers it has made as an agent.
     pub(crate) offers: AtomicU64,
