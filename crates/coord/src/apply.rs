@@ -353,7 +353,7 @@ impl State {
                 let roles = Roles::new(&self.access, &self.auth, now);
                 command.apply(&mut self.divergences, roles, cx, envelope)
             }
-            Command::Audit(command) => command.apply(&mut self.record),
+            Command::Audit(command) => command.apply(&mut self.record, cx),
             Command::Tree(command) => {
                 self.check_open()?;
                 self.tree_writer().apply(cx, envelope, command)

@@ -8,6 +8,7 @@ pub(crate) mod command;
 pub(crate) mod details;
 pub(crate) mod item;
 pub(crate) mod orders;
+pub(crate) mod outages;
 pub(crate) mod writer;
 mod znodes;
 
@@ -19,6 +20,7 @@ use quorate_text::{Message, Quantity};
 use quorate_types::{ClusterTime, NAME_BYTES_MAX, ReplicaId, WallTime};
 use serde::{Deserialize, Serialize};
 
+use crate::audit::outages::OutageList;
 use crate::command::validate;
 use crate::level::{Now, Rule};
 use crate::reply::{Rejection, refuse};
@@ -41,6 +43,9 @@ pub struct RecordStore {
     clock: (ClusterTime, WallTime),
     #[serde(skip)]
     level3: Level3Part,
+    /// Stored from level 4 on.
+    #[serde(skip)]
+    pub(crate) outages: OutageList,
 }
 
 /// What level 3 adds to a snapshot.
@@ -92,6 +97,12 @@ impl RecordStore {
     #[must_use]
     pub fn tree(&self) -> &Frontier {
         &self.tree
+    }
+
+    /// The last outages. They are kept even while the audit log is off.
+    #[must_use]
+    pub fn outages(&self) -> &OutageList {
+        &self.outages
     }
 
     /// The prefixes of keys whose changes are recorded.

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use quorate_types::{
-    Cause, Directive, DirectiveKind, DirectiveSeq, FaultReport, GroupKey, NodeName, Phase,
+    Cause, Directive, DirectiveKind, DirectiveSeq, FaultReport, GroupKey, NodeName, Outage, Phase,
     ReplicaDirective, SessionKey, TenureId,
 };
 use serde::{Deserialize, Serialize};
@@ -154,6 +154,13 @@ pub enum Event {
     TreeSessionLeft {
         /// The session.
         session: quorate_types::SessionId,
+    },
+    /// An outage was recorded. Like the next event, this does not raise the revision.
+    OutageRecorded(Arc<Outage>),
+    /// A server has lacked a quorum until a moment ago.
+    QuorumRegained {
+        /// For how long.
+        after_ms: u64,
     },
 }
 

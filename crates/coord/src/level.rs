@@ -191,6 +191,11 @@ rules! {
 
     /// The tree of ZooKeeper's protocol.
     Tree = 4,
+
+    /// The servers record outages.
+    Outages = 4,
+    /// A managed database that gives up its tenure without a handover is recorded as failed.
+    AuditDatabaseFailures = 4,
 }
 
 impl Rule {

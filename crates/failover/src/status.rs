@@ -171,6 +171,8 @@ pub struct View {
 pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
 
 impl Status {
+    /// The only problem of a spare: a healthy database that its set does not need.
+    pub const NO_REPLICA: &str = "the servers have given it no replica";
     /// The problem of a database that is parked for another one's data, and bound by no promise.
     pub const STANDS_ASIDE: &str = "an operator has chosen another instance's data";
 

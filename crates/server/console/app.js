@@ -3,8 +3,11 @@
 import { logIn, logOut, Refusal, read } from "./api.js";
 import { h, patch } from "./dom.js";
 import { audit } from "./views/audit.js";
-import { group, groups, nodes } from "./views/groups.js";
+import { group, groups } from "./views/groups.js";
+import { node, nodes } from "./views/nodes.js";
+import { outages } from "./views/outages.js";
 import { overview } from "./views/overview.js";
+import { server, servers } from "./views/servers.js";
 import { databases, sets, shards } from "./views/shards.js";
 import { tree } from "./views/tree.js";
 import { approvals, divergences, operation, operations } from "./views/work.js";
@@ -17,9 +20,13 @@ import { badge, banner, duration, parameter, url } from "./widgets.js";
 const VIEWS = new Map(
   Object.entries({
     overview: ["Overview", overview],
+    outages: ["Outages", outages],
+    servers: ["Servers", servers],
+    server: ["Servers", server],
     groups: ["Groups", groups],
     group: ["Groups", group],
     nodes: ["Nodes", nodes],
+    node: ["Nodes", node],
     sets: ["Shards", sets],
     shards: ["Shards", shards],
     databases: ["Redis", databases],

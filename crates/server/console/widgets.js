@@ -8,11 +8,11 @@ import { h, printable } from "./dom.js";
 
 /** @type {[Tone, string][]} */
 const TONES = [
-  ["good", "active leads primary done resolved up open"],
+  ["good", "active leads primary done resolved up open healthy"],
   ["info", "leader ready replica running clearing returning"],
   [
     "warn",
-    "polling preparing draining cordoned loading planned leaving syncing parked paused undoing saved snapshot",
+    "polling preparing draining cordoned loading planned leaving syncing parked paused undoing saved snapshot unhealthy",
   ],
   ["bad", "vacant revoking away down failed unsaved"],
 ];
@@ -56,7 +56,7 @@ export const link = (text, view, query) => h("a", { href: url(view, query) }, te
 export const groupLink = (name) => link(name, "group", { name });
 
 /** @param {string | null} name */
-export const nodeLink = (name) => (name ? link(name, "nodes", { q: name }) : "–");
+export const nodeLink = (name) => (name ? link(name, "node", { name }) : "–");
 
 /** @param {string} text @param {Tone} tone */
 export const badge = (text, tone = toneOf(text)) => h(`span.badge.${tone}`, {}, text);
@@ -159,3 +159,41 @@ export function command(purpose, words, ...names) {
     h("button", { type: "button", "aria-label": `Copy: ${purpose}` }, "Copy"),
   );
 }
+
+/** @type {Record<string, string>} */
+const PURPOSES = {
+  "accept-loss": "See what electing without the missing data would lose",
+  "approvals approve": "Approve it",
+  "approvals reject": "Reject it",
+  "audit on": "Turn it on",
+  "audit verify": "Verify the log",
+  "divergence discard": "Give up the held writes",
+  "divergence merge": "Merge by the rules",
+  "divergence merge --dry-run": "Preview a merge",
+  "group transfer": "Hand the leadership over",
+  "member drain --dry-run": "Check whether it is safe to stop",
+  "member undrain": "Let it lead again",
+  "node cordon": "Stop electing it",
+  "node drain": "Hand over all that it leads",
+  "node uncordon": "Elect it again",
+  "node undrain": "Elect it again",
+  "op cancel": "End it without undoing",
+  "op pause": "Begin no more steps",
+  "op resume": "Go on",
+  "op retry": "Try failed steps again",
+  "redis status": "Ask the agents",
+  "redis switch": "Switch the primary",
+  "shards rebalance": "Even out the nodes",
+};
+
+/**
+ * The commands that the server offers, because it would accept them.
+ * @param {string[]} offered
+ * @param {(string | number)[]} names Their arguments.
+ */
+export const offers = (offered, ...names) =>
+  offered.map((words) => command(PURPOSES[words] ?? words, words, ...names));
+
+/** The same in a card of their own. @param {string[]} offered @param {(string | number)[]} names */
+export const commands = (offered, ...names) =>
+  offered.length > 0 && card("Commands", offers(offered, ...names));

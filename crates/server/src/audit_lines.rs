@@ -3,7 +3,7 @@
 mod facts;
 
 use quorate_record::{Approvals, Change, Item, ItemError, Move, Moved, Subject};
-use quorate_text::Text;
+use quorate_text::{Message, Text};
 use quorate_types::Cause;
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -176,6 +176,10 @@ fn line(number: u64, item: &Item, part: &Part<'_>, style: Style) -> Line {
             (Facts::of_move(found), (moved(found, style), on))
         }
     };
+    let trace = match &facts.change {
+        Some(Message::Outage { outage }) => outage.trace,
+        _ => item.trace,
+    };
     Line {
         facts,
         number,
@@ -184,7 +188,7 @@ fn line(number: u64, item: &Item, part: &Part<'_>, style: Style) -> Line {
         what,
         on,
         is_abridged: false,
-        trace: (item.trace.0 != 0).then(|| item.trace.to_string()),
+        trace: (trace.0 != 0).then(|| trace.to_string()),
     }
 }
 

@@ -226,6 +226,7 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
                 drop(api.publisher.reached(index, Revision::ZERO).await);
                 api.overdue.forget_applied(&api.publisher.version().state);
                 api.contact.note_caught_up(began);
+                crate::history::on_quorum_confirmed(&api);
                 sleep_until(began + CHECK_INTERVAL).await;
                 continue;
             }

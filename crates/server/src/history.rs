@@ -1,28 +1,41 @@
-//! What this server has seen of failovers, pauses and growth, for `quorate advise`
-//! (docs/guides/advice.md#the-history).
+//! What this server has seen of failovers, pauses and growth, for `quorate advise` and the console
+//! (docs/internals/outages.md).
 //!
-//! It is not replicated, and no decision depends on it. Losing its file only delays advice.
+//! `failovers` and `quorum_gaps` measure outages, `diagnosis` finds their causes, and `outages`
+//! records them through the log. All else stays on this server, and no decision depends on any of
+//! it. Losing its file only delays advice.
 
+mod activity;
 mod dates;
+mod diagnosis;
 mod expiries;
 mod failovers;
+mod outages;
+mod quorum_gaps;
 mod report;
 mod sampler;
-mod unhealthy;
+mod sessions;
+mod timelines;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use quorate_coord::{Command, ShardCommand};
 use quorate_types::{
     ClusterId, ClusterTime, LogIndex, NodeName, ReplicaReport, SessionId, TraceId,
 };
 
+use self::diagnosis::{Silence, Trouble};
+pub(crate) use self::quorum_gaps::on_quorum_confirmed;
 pub use self::report::{
-    Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, Report, Sample,
+    Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, OutageSum, Report,
+    Sample,
 };
+pub use self::timelines::Happening;
 use crate::api::ApiState;
 use crate::clock;
 use crate::config::{AutoCompaction, ServerConfig};
@@ -49,7 +62,18 @@ pub(crate) struct History {
     syncs: Mutex<VecDeque<(u64, report::Buckets)>>,
     /// The end of the log in each of the last seconds.
     log_ends: Mutex<VecDeque<LogIndex>>,
+    /// The histogram of calls at the start of each of the last minutes.
+    calls: Mutex<VecDeque<activity::Reading>>,
     tracker: Mutex<failovers::Tracker>,
+    /// The last silence of each session that has had a stream to this server.
+    silences: Mutex<foldhash::HashMap<SessionId, Silence>>,
+    /// The last trouble of each node with an agent.
+    troubles: Mutex<BTreeMap<NodeName, Trouble>>,
+    gaps: Mutex<quorum_gaps::Gaps>,
+    queue: Mutex<outages::Queue>,
+    queued: tokio::sync::Notify,
+    /// Whether a thread is setting the file's time.
+    is_stamping: AtomicBool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -104,40 +128,79 @@ impl History {
             &std::fs::read(&path).unwrap_or_default(),
         );
         let events = saved.ok().filter(|it| it.0 == cluster).map(|it| it.1);
+        let modified = std::fs::metadata(&path).and_then(|file| file.modified());
+        let stamp = modified.ok().filter(|_| events.is_some());
+        let stamp = stamp.and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
+        let mut events = events.unwrap_or_default().indexed();
+        let started = format!("it started with release {}", crate::VERSION);
+        timelines::add(&mut events.servers, &config.name, started, false);
         Self {
             path,
             cluster,
             quota_bytes: config.key_space.quota_bytes,
             compaction: config.key_space.auto_compaction,
-            events: Mutex::new(events.unwrap_or_default().indexed()),
+            events: Mutex::new(events),
             samples: Mutex::default(),
             syncs: Mutex::new([(0, Vec::new())].into()),
             log_ends: Mutex::new([LogIndex::ZERO; LOG_ENDS].into()),
+            calls: Mutex::default(),
             tracker: Mutex::default(),
+            silences: Mutex::default(),
+            troubles: Mutex::default(),
+            gaps: Mutex::new(quorum_gaps::Gaps::since(
+                stamp.map(|it| it.as_millis() as u64),
+            )),
+            queue: Mutex::default(),
+            queued: tokio::sync::Notify::new(),
+            is_stamping: AtomicBool::new(false),
         }
     }
 
     /// It blocks. There is no sync, which would delay the log's.
     pub(crate) fn save(&self) {
+        // Without a time to keep, the file's own would pass for that of a quorum.
+        if lock(&self.gaps).confirmed_ms.is_none() {
+            return;
+        }
         let events = lock(&self.events).clone();
         let text = serde_json::to_vec(&(self.cluster, events)).expect("it has a JSON form");
         let aside = self.path.with_extension("new");
-        if let Err(error) =
-            std::fs::write(&aside, text).and_then(|()| std::fs::rename(&aside, &self.path))
-        {
+        let written = std::fs::write(&aside, text).and_then(|()| self.stamp(&aside));
+        if let Err(error) = written.and_then(|()| std::fs::rename(&aside, &self.path)) {
             tracing::warn!(%error, "cannot save the history for `quorate advise`");
         }
         quorate_storage::inherit_owner(&self.path);
     }
 
-    /// How long a node had been silent when it lost a tenure at this time.
-    pub(crate) fn silence_ms(&self, node: Option<&NodeName>, at_ms: u64) -> u64 {
+    /// Gives a file the time at which a quorum last confirmed this server.
+    fn stamp(&self, path: &std::path::Path) -> std::io::Result<()> {
+        let confirmed_ms = lock(&self.gaps).confirmed_ms.unwrap_or_default();
+        File::open(path)?.set_modified(outages::time_of(confirmed_ms))
+    }
+
+    /// Lets the time of the last quorum outlast a crash. Setting it costs no write of data.
+    fn stamp_file(self: &Arc<Self>) {
+        // A stalled disk must hold up only one thread.
+        if !self.is_stamping.swap(true, Ordering::Relaxed) {
+            let history = Arc::clone(self);
+            tokio::task::spawn_blocking(move || {
+                drop(history.stamp(&history.path));
+                history.is_stamping.store(false, Ordering::Relaxed);
+            });
+        }
+    }
+
+    /// The nodes whose last session has expired since a time, with when.
+    pub(crate) fn expired_nodes(&self, since_ms: u64) -> BTreeMap<NodeName, u64> {
         let events = lock(&self.events);
-        let found = events
-            .expiries
-            .iter()
-            .rfind(|it| Some(&it.node) == node && it.at_ms.abs_diff(at_ms) <= dates::STEP_MS_MIN);
-        found.filter(|it| it.has_waited()).map_or(0, |it| it.ttl_ms)
+        let recent =
+            (events.expiries.iter()).filter(|it| it.at_ms >= since_ms && !it.was_unhealthy);
+        let mut last = BTreeMap::from_iter(recent.map(|it| (&it.node, it)));
+        last.retain(|_, expiry| expiry.back_after_ms.is_none());
+        (last
+            .into_iter()
+            .map(|(node, expiry)| (node.clone(), expiry.at_ms)))
+        .collect()
     }
 
     /// The last entry that has been in this server's log for three seconds.
@@ -164,8 +227,11 @@ impl History {
         gap: Duration,
         node: impl FnOnce() -> Option<NodeName>,
     ) {
-        let mut events = lock(&self.events);
         let gap_ms = gap.as_millis() as u64;
+        if gap_ms >= ttl_ms / 4 * 3 {
+            self.note_silence(session, gap);
+        }
+        let mut events = lock(&self.events);
         if (ttl_ms / 4 * 3..ttl_ms).contains(&gap_ms) {
             let (at_ms, late) = (clock::wall().0, &mut events.late_keep_alives);
             if late.back().is_none_or(|it| it.at_ms + gap_ms / 2 < at_ms) {
@@ -191,13 +257,48 @@ impl History {
     }
 
     /// A session's stream stayed open while it was silent, so its process had not crashed.
-    pub(crate) fn note_connected_at_end(&self, session: SessionId) {
+    pub(crate) fn note_connected_at_end(&self, session: SessionId, silent: Option<Duration>) {
         lock(&self.events).note_connected(session);
+        if let Some(silent) = silent {
+            self.note_silence(session, silent);
+        }
+    }
+
+    fn note_silence(&self, session: SessionId, length: Duration) {
+        let until_ms = clock::wall().0;
+        let silence = Silence::Open {
+            kept_at_ms: until_ms.saturating_sub(length.as_millis() as u64),
+            until_ms,
+        };
+        lock(&self.silences).insert(session, silence);
     }
 
     /// A session's stream ended while the session lived, as when its process crashes.
     pub(crate) fn note_closed(&self, session: SessionId) {
-        lock(&self.events).closed.insert(session, clock::wall().0);
+        let at_ms = clock::wall().0;
+        lock(&self.events).closed.insert(session, at_ms);
+        lock(&self.silences).insert(session, Silence::Closed { at_ms });
+    }
+
+    /// What a stream has shown is only needed until the end of its session has been explained.
+    fn forget_streams(&self, before_ms: u64, is_live: impl Fn(&SessionId) -> bool) {
+        let events = &mut *lock(&self.events);
+        let mut ended_lately = foldhash::HashSet::default();
+        let expiries = events.expiries.iter().rev();
+        ended_lately.extend(
+            expiries
+                .take_while(|it| it.at_ms >= before_ms)
+                .map(|it| it.session),
+        );
+        let is_needed = |id: &SessionId| is_live(id) || ended_lately.contains(id);
+        for ends in [&mut events.connected, &mut events.closed] {
+            ends.retain(|id, at_ms| *at_ms >= before_ms || is_needed(id));
+            ends.shrink_to(2 * ends.len());
+        }
+        let mut silences = lock(&self.silences);
+        silences.retain(|id, _| is_needed(id));
+        let room = 2 * silences.len();
+        silences.shrink_to(room);
     }
 
     /// The trace of the failover that a node's report continues.
@@ -219,6 +320,8 @@ impl History {
 
 pub(crate) fn spawn_observers(api: &Arc<ApiState>) {
     tokio::spawn(failovers::follow_forever(Arc::clone(api)));
+    tokio::spawn(outages::record_forever(Arc::clone(api)));
+    tokio::spawn(timelines::follow_health(Arc::clone(api)));
     tokio::spawn(sampler::sample_forever(Arc::clone(api)));
     tokio::spawn(sampler::follow_leadership(Arc::clone(api)));
 }

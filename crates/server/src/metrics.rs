@@ -6,7 +6,7 @@ mod process;
 pub(crate) use process::resident_bytes;
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use metrics::{
@@ -15,12 +15,15 @@ use metrics::{
 use metrics_exporter_prometheus::{
     Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
+use quorate_types::OutageCause;
 
 static METADATA: Metadata<'static> = Metadata::new("quorate", Level::INFO, None);
 const REFUSED: &str = "quorate_calls_refused_total";
 const PEER_REFUSED: &str = "quorate_peer_refused_total";
 const PEER_SENT: &str = "quorate_peer_sent_bytes_total";
 const PEER_DROPPED: &str = "quorate_peer_dropped_messages_total";
+const OUTAGES: &str = "quorate_outages_total";
+const OUTAGE_SECONDS: &str = "quorate_outage_seconds_total";
 const SECONDS: &[f64] = &[
     0.000_1, 0.000_3, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0,
 ];
@@ -66,6 +69,7 @@ metrics! {
     has_leader: Gauge = "quorate_backbone_has_leader",
         "1 while this server knows the backbone's leader.";
     is_leader: Gauge = "quorate_backbone_is_leader", "1 while this server leads the backbone.";
+    members: Gauge = "quorate_backbone_members", "Members of the cluster, of every kind.";
     term: Gauge = "quorate_backbone_term", "The backbone's term.";
     leader_changes: Counter = "quorate_backbone_leader_changes_total",
         "How often this server learned of a new leader.";
@@ -101,7 +105,11 @@ metrics! {
     trace_export_failing: Gauge = "quorate_trace_export_failing",
         "1 while spans do not reach the collector.";
     failover_seconds: Histogram = "quorate_failover_seconds",
-        "Time until the last group of a failover is led again, with the TTL of an expiry.";
+        "Time without a leader of the last group of each unplanned failover.";
+    groups_leaderless: Gauge = "quorate_groups_leaderless",
+        "Groups without a leader although a node contends for them; no shards.";
+    call_seconds: Histogram = "quorate_call_seconds",
+        "Time to answer clients' writes and linearizable reads.";
     console_seconds: Histogram = "quorate_console_query_seconds",
         "Time to compute one answer of /api/v1.";
     calls_denied: Counter = "quorate_calls_denied_total",
@@ -284,6 +292,7 @@ fn describe_others(recorder: &PrometheusRecorder) {
             "Calls refused before they had any effect, by reason.",
         ),
         (PEER_REFUSED, "Peer connections refused, by reason."),
+        (OUTAGES, "Recorded outages, by cause."),
         (PEER_SENT, "Bytes sent to peers, by lane."),
         (
             PEER_DROPPED,
@@ -294,6 +303,8 @@ fn describe_others(recorder: &PrometheusRecorder) {
     }
     for (name, help) in [
         ("quorate_groups", "Groups by phase."),
+        // The library's counters are whole numbers.
+        (OUTAGE_SECONDS, "Time without service in outages, by cause."),
         ("quorate_alarm", "1 while an alarm is on."),
         ("quorate_sessions", "Live sessions."),
         ("quorate_build_info", "1, labelled with the version."),
@@ -310,7 +321,17 @@ impl Metrics {
             .build_recorder();
         describe_others(&recorder);
         labelled::<Gauge>(&recorder, "quorate_build_info", "version", version).set(1.0);
+        // A series that first appears with 1 shows no increase.
+        for cause in OutageCause::ALL {
+            labelled::<Counter>(&recorder, OUTAGES, "cause", cause.name()).increment(0);
+            labelled::<Gauge>(&recorder, OUTAGE_SECONDS, "cause", cause.name()).set(0.0);
+        }
         Self::register(recorder)
+    }
+
+    pub(crate) fn count_outage(&self, cause: OutageCause, length: Duration) {
+        labelled::<Counter>(&self.recorder, OUTAGES, "cause", cause.name()).increment(1);
+        labelled::<Gauge>(&self.recorder, OUTAGE_SECONDS, "cause", cause.name()).increment(length);
     }
 
     pub(crate) fn peer_refused(&self, reason: &'static str) -> Counter {

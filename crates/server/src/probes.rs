@@ -191,12 +191,25 @@ async fn version(State(web): State<Web>) -> Json<Version> {
     })
 }
 
+/// The groups that wait for a leader. Shards have a metric of their own.
+fn leaderless_groups(state: &quorate_coord::State) -> usize {
+    let shards = (state.shard_reader().iter()).filter_map(|(name, _)| state.group(name));
+    let waiting = shards.filter(|group| !group.phase.is_believed() && !group.contenders.is_empty());
+    (state.groups().count_awaiting_leader()).saturating_sub(waiting.count())
+}
+
 async fn metrics(State(web): State<Web>) -> Response {
     let (metrics, version) = (&web.api.metrics, web.api.publisher.version());
     for phase in Phase::ALL {
         let count = version.state.groups().count_in(phase);
         metrics.set_groups(phase.name(), count);
     }
+    metrics
+        .groups_leaderless
+        .set(leaderless_groups(&version.state) as f64);
+    metrics
+        .members
+        .set(web.api.membership.borrow().members().len() as f64);
     let shards = version.shard_health();
     metrics.shards_leaderless.set(shards.leaderless);
     metrics.shards_under_replicated.set(shards.under_replicated);

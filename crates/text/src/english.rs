@@ -137,6 +137,7 @@ true => format!("give {set:?} {replicas} replicas, with node {node:?}, whose own
 false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
 },
         M::DownloadSnapshot => "download a snapshot".into(),
+        M::Outage { outage } => format!("outage: {}", crate::describe_outage(outage)),
         M::ListZnodes => "read the whole ZooKeeper tree, for an export or an import".into(),
         M::ImportZnodes { count: 0, clears: false } => "complete the import of znodes".into(),
         M::ImportZnodes { count, clears: false } => format!("import {count} znodes"),

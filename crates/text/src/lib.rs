@@ -7,6 +7,7 @@ mod english;
 mod field;
 mod level2;
 mod message;
+mod outage;
 mod printable;
 
 use quorate_types::FeatureLevel;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 pub use field::Field;
 pub use level2::KEEP_RECORD_AT_LEVEL2;
 pub use message::{Message, Quantity, StepEnd, ZnodeWrite};
+pub use outage::{describe_outage, time_span};
 pub use printable::{is_unprintable, printable, word};
 
 /// The words by which etcd's API refuses a name or a password. Its code does not tell that from

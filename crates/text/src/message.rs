@@ -4,8 +4,8 @@
 
 use quorate_types::{
     AccessGrant, Action, ApprovalRule, ChangeNumber, ClusterMode, DivergenceOrder, GroupName,
-    NodeAdmission, NodeName, OperationNumber, OperationOrder, Principal, ReplicaId, RequestId,
-    SessionId, SessionKey, TailRange, TailState, TransferMode, WriteCounts,
+    NodeAdmission, NodeName, OperationNumber, OperationOrder, Outage, Principal, ReplicaId,
+    RequestId, SessionId, SessionKey, TailRange, TailState, TransferMode, WriteCounts,
 };
 use serde::{Deserialize, Serialize};
 
@@ -480,6 +480,9 @@ pub enum Message {
         path: String,
     },
     FixedSlots,
+    Outage {
+        outage: Box<Outage>,
+    },
 }
 
 /// A request of ZooKeeper's protocol that changes a znode.

@@ -10,6 +10,7 @@ mod mode;
 mod name;
 mod number;
 mod operation;
+mod outage;
 mod pacing;
 mod payload;
 mod replica;
@@ -34,6 +35,7 @@ pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepOrder, StepPlace, StepResult,
 };
+pub use outage::{Outage, OutageCause, OutageId};
 pub use pacing::{
     MaintenanceWindow, NodeHealth, OperationPacing, PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL,
     StepOutcome, StepReport,

@@ -100,6 +100,8 @@ impl NodeHealth {
     pub const DATABASE_SILENT: &str = "the database does not answer";
     /// How other failures begin if the database may still run, so that its agent waits for a TTL.
     pub const DATABASE_FAILS: &str = "the database fails: ";
+    /// How the failure of a managed database begins whose process has ended.
+    pub const DATABASE_STOPPED: &str = "the database has stopped: ";
 }
 
 /// How an order ended.

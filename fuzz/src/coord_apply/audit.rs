@@ -3,12 +3,37 @@
 use quorate_coord::{AuditCommand, Command, NameCommand};
 use quorate_keys::MemberKey;
 use quorate_record::Endorsement;
-use quorate_types::{Principal, ReplicaId, SessionKey};
+use quorate_types::{LogIndex, Outage, OutageCause, OutageId, Principal, ReplicaId, SessionKey, TraceId, WallTime};
 
 use crate::input::Input;
 
+fn outage(session: SessionKey, input: &mut Input<'_>) -> Outage {
+    Outage {
+        id: OutageId {
+            index: LogIndex(input.below(4)),
+            session: Some(session.id),
+        },
+        cause: OutageCause::ALL[usize::from(input.u8()) % OutageCause::ALL.len()],
+        detail: input.text(),
+        node: None,
+        ending: None,
+        began_ms: WallTime(input.below(4)),
+        servers_down_ms: input.below(4),
+        groups: input.below(3),
+        groups_unled: input.below(2),
+        leaderless_ms: u64::MAX,
+        leaderless_ms_max: input.below(4),
+        tenures: Vec::new(),
+        trace: TraceId(input.u8().into()),
+    }
+}
+
 pub(super) fn command(session: SessionKey, input: &mut Input<'_>) -> Command {
-    Command::Audit(match input.below(6) {
+    Command::Audit(match input.below(8) {
+        7 => AuditCommand::QuorumRegained {
+            after_ms: input.below(5_000),
+        },
+        6 => AuditCommand::Outages(vec![outage(session, input), outage(session, input)]),
         5 => AuditCommand::ListZnodes,
         0 => return Command::Names(NameCommand::Adopt { session }),
         1 => AuditCommand::DownloadSnapshot,

@@ -2,6 +2,7 @@
 
 use axum::Router;
 use axum::routing::get;
+use quorate_failover::Status;
 use tokio::net::TcpListener;
 
 use super::queries::obstacle;
@@ -10,13 +11,18 @@ use crate::database::{Handle, Published};
 /// A gauge's name after `quorate_database_`, its help, and its value.
 type Gauge = (&'static str, &'static str, fn(&Published) -> u64);
 
-const GAUGES: [Gauge; 11] = [
+const GAUGES: [Gauge; 12] = [
     ("up", "1 while the database answers", |it| {
         it.view.own.role.is_some().into()
     }),
     ("healthy", "1 while it is a member, and in sync", |it| {
         it.view.own.problem.is_none().into()
     }),
+    (
+        "spare",
+        "1 while it answers, but its set does not need it",
+        |it| (it.view.own.problem.as_deref() == Some(Status::NO_REPLICA)).into(),
+    ),
     ("primary", "1 while it is the primary", |it| {
         it.view.own.serving.is_some().into()
     }),

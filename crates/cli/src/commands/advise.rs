@@ -1,20 +1,22 @@
-//! `quorate advise`: what failovers have cost, and what to change (docs/guides/advice.md).
+//! `quorate advise`: what outages have cost, and what to change (docs/guides/advice.md).
 
 mod growth;
 mod nodes;
+mod outages;
 mod servers;
 
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use quorate_server::history::{Failovers, Report};
-use quorate_types::{Cause, WallTime};
+use quorate_server::history::Report;
+use quorate_text::time_span as time;
+use quorate_types::WallTime;
 use serde::Serialize;
-use serde_json::json;
 
+use self::outages::Outages;
 use crate::context::Context;
 use crate::exit::Failure;
-use crate::output::{self, Table};
+use crate::output;
 
 /// Fewer events of a kind may be chance.
 const EVENTS_MIN: usize = 3;
@@ -44,18 +46,9 @@ struct Findings {
     has_enough_data: bool,
     /// Why servers' histories are missing.
     missing: Vec<String>,
-    failovers: BTreeMap<Cause, Failovers>,
+    #[serde(flatten)]
+    outages: Outages,
     advice: Vec<Advice>,
-}
-
-fn time(ms: u64) -> String {
-    let ms = ms as f64;
-    let units = [(86_400e3, "days"), (3_600e3, "hours"), (60e3, "minutes")];
-    match units.iter().find(|(size, _)| ms >= 2.0 * size) {
-        Some((size, unit)) => format!("{:.0} {unit}", ms / size),
-        None if ms >= 1e3 => format!("{} s", (ms / 100.0).round() / 10.0),
-        None => format!("{ms} ms"),
-    }
 }
 
 /// The least value that covers nine in ten, so that one outlier does not decide a setting.
@@ -66,22 +59,6 @@ fn covering(mut values: Vec<u64>) -> Option<u64> {
 
 fn observed_s(report: &Report) -> u64 {
     report.events.hours.iter().map(|it| it.observed_s).sum()
-}
-
-/// All servers count the same failovers, so each hour is taken from the one that missed fewest.
-fn failovers(reports: &[Report]) -> BTreeMap<Cause, Failovers> {
-    let mut hours: Vec<_> = reports.iter().flat_map(|it| &it.events.hours).collect();
-    hours.sort_by_key(|it| it.failovers.values().map(|it| it.count).sum::<u64>());
-    let best: BTreeMap<_, _> = hours.into_iter().map(|it| (it.at_ms, it)).collect();
-    let mut sums = BTreeMap::<Cause, Failovers>::new();
-    for (cause, counted) in best.values().flat_map(|it| &it.failovers) {
-        sums.entry(*cause).or_default().add(*counted);
-    }
-    // The wait for a hung database is counted apart from the rest of its failover.
-    for it in sums.values_mut() {
-        it.leaderless_ms_max = it.leaderless_ms_max.max(it.leaderless_ms / it.count.max(1));
-    }
-    sums
 }
 
 /// Histories are merged by their times, so with skewed clocks events count twice.
@@ -171,7 +148,7 @@ impl AdviseArgs {
             observed_s,
             has_enough_data: observed_s >= OBSERVED_S_MIN && missing.is_empty(),
             missing,
-            failovers: failovers(&reports),
+            outages: Outages::of(&reports),
             advice,
         };
         context.print(&findings, print)
@@ -179,25 +156,7 @@ impl AdviseArgs {
 }
 
 fn print(findings: &Findings) -> anyhow::Result<()> {
-    let observed = time(findings.observed_s * 1_000);
-    if findings.failovers.is_empty() {
-        output::line(format!("no failover of a group in {observed} of history"))?;
-    } else {
-        output::line(format!(
-            "failovers of groups in {observed} of history, counted by whole hours:"
-        ))?;
-        Table::of(&findings.failovers)
-            .column("CAUSE", |(cause, _)| {
-                json!(cause).as_str().unwrap_or_default().to_owned()
-            })
-            .column("FAILOVERS", |(_, sum)| sum.count)
-            .column("LEADERLESS", |(_, sum)| time(sum.leaderless_ms))
-            .column("MEAN", |(_, sum)| {
-                time(sum.leaderless_ms / sum.count.max(1))
-            })
-            .column("LONGEST", |(_, sum)| time(sum.leaderless_ms_max))
-            .print()?;
-    }
+    findings.outages.print(&time(findings.observed_s * 1_000))?;
     for (number, it) in (1..).zip(&findings.advice) {
         output::paragraph(format!("{number}. {}", it.problem))?;
         let parts = [

@@ -1,63 +1,16 @@
-//! Real servers send their spans to a collector that is built on OpenTelemetry's protobuf package.
+//! Real servers send their spans to a collector.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
 
-use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
-    TraceService, TraceServiceServer,
-};
-use opentelemetry_proto::tonic::collector::trace::v1::{
-    ExportTraceServiceRequest, ExportTraceServiceResponse,
-};
-use opentelemetry_proto::tonic::trace::v1::Span;
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use prost::Message as _;
 use serde_json::Value;
 
+use crate::support::collector::{Collector, environment, hex};
 use crate::support::{Cluster, Process, eventually};
 
 const PARENT: &str = "00f067aa0ba902b7";
-
-#[derive(Clone, Default)]
-struct Collector(Arc<Mutex<Vec<Span>>>);
-
-#[tonic::async_trait]
-impl TraceService for Collector {
-    async fn export(
-        &self,
-        request: tonic::Request<ExportTraceServiceRequest>,
-    ) -> tonic::Result<tonic::Response<ExportTraceServiceResponse>> {
-        let scopes = request
-            .into_inner()
-            .resource_spans
-            .into_iter()
-            .flat_map(|it| it.scope_spans);
-        self.0
-            .lock()
-            .unwrap()
-            .extend(scopes.flat_map(|it| it.spans));
-        Ok(tonic::Response::new(Default::default()))
-    }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|it| format!("{it:02x}")).collect()
-}
-
-impl Collector {
-    fn find(&self, is_it: impl Fn(&Span) -> bool) -> Span {
-        eventually("a span", || {
-            self.0.lock().unwrap().iter().find(|it| is_it(it)).cloned()
-        })
-    }
-
-    fn children(&self, parent: &Span) -> String {
-        let mut all = self.0.lock().unwrap().clone();
-        all.retain(|it| it.trace_id == parent.trace_id && it.parent_span_id == parent.span_id);
-        all.sort_by_key(|it| it.start_time_unix_nano);
-        Vec::from_iter(all.into_iter().map(|it| it.name)).join(" ")
-    }
-}
 
 fn start(collector: &TcpListener, protocol: &str) -> (Cluster, Vec<Process>) {
     let cluster = Cluster::prepare();
@@ -66,16 +19,7 @@ fn start(collector: &TcpListener, protocol: &str) -> (Cluster, Vec<Process>) {
         server
             .arg("--log-json")
             .stderr(std::fs::File::create(cluster.log_path(n)).unwrap())
-            .envs([
-                (
-                    "OTEL_EXPORTER_OTLP_ENDPOINT",
-                    &*format!("http://{}", collector.local_addr().unwrap()),
-                ),
-                ("OTEL_EXPORTER_OTLP_PROTOCOL", protocol),
-                ("OTEL_EXPORTER_OTLP_TIMEOUT", "2000"),
-                ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),
-                ("OTEL_BSP_SCHEDULE_DELAY", "50"),
-            ]);
+            .envs(environment(collector, protocol));
         Process::spawn(&mut server)
     };
     let servers = (0..3).map(start).collect();
@@ -102,19 +46,7 @@ fn a_call_and_a_failover_are_each_one_trace_that_the_logs_name() {
         Collector::default(),
     );
     let (cluster, _servers) = start(&listener, "grpc");
-    let (runtime, service) = (
-        tokio::runtime::Runtime::new().unwrap(),
-        TraceServiceServer::new(collector.clone()),
-    );
-    runtime.spawn(async {
-        listener.set_nonblocking(true).unwrap();
-        let incoming = tonic::transport::server::TcpIncoming::from(
-            tokio::net::TcpListener::from_std(listener).unwrap(),
-        );
-        tonic::transport::Server::builder()
-            .serve_with_incoming(service, incoming)
-            .await
-    });
+    let _runtime = collector.serve(listener);
     cluster.run(&["audit", "on"]).ok();
     cluster.run(&["audit", "record-keys", "k"]).ok();
     let unsampled = "ab".repeat(16);

@@ -31,6 +31,7 @@ mod merge_safety;
 mod nodes;
 mod op;
 mod op_safeguards;
+mod outages;
 mod recover;
 mod redis;
 mod redis_access;

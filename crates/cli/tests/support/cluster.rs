@@ -20,6 +20,8 @@ pub(crate) struct Cluster {
     timing: &'static [&'static str],
     /// Flags of every server, in addition to its addresses and timing.
     pub(crate) flags: Vec<String>,
+    /// Variables of every server.
+    pub(crate) environment: Vec<(&'static str, String)>,
 }
 
 impl Cluster {
@@ -66,6 +68,7 @@ impl Cluster {
             directory,
             timing: &GENEROUS_TIMING,
             flags: Vec::new(),
+            environment: Vec::new(),
         }
     }
 
@@ -121,7 +124,10 @@ impl Cluster {
         let (mut layout, mut command) = (self.layout.clone(), quorate());
         (layout.members[n].client, layout.members[n].peer) = (client.into(), peer.into());
         layout.add_quorate_arguments(n, &mut command);
-        command.args(self.timing).args(&self.flags);
+        command
+            .args(self.timing)
+            .args(&self.flags)
+            .envs(self.environment.clone());
         command
     }
 

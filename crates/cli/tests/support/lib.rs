@@ -6,6 +6,7 @@ pub(crate) mod access;
 pub(crate) mod audit;
 pub(crate) mod certificates;
 pub(crate) mod cluster;
+pub(crate) mod collector;
 pub(crate) mod etcd;
 pub(crate) mod nodes;
 pub(crate) mod process;

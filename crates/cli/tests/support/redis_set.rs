@@ -43,7 +43,11 @@ impl Set {
 
     pub(crate) fn prepare_with_servers(count: usize, servers: usize) -> Self {
         reserve_processes(2 * count);
-        let cluster = Cluster::of(servers).started(&[]);
+        Self::prepare_on(Cluster::of(servers).started(&[]), count)
+    }
+
+    /// The caller has reserved the processes.
+    pub(crate) fn prepare_on(cluster: Cluster, count: usize) -> Self {
         let ports = free_ports(2 * count);
         let node = |n: usize| Node {
             home: cluster.directory().join(format!("n{n}")),

@@ -6,7 +6,8 @@ use quorate_coord::tree::{
 };
 use quorate_coord::{Command, Envelope, OperationCommand, RequestKey, ShardCommand, State};
 use quorate_types::{
-    ClusterIdentity, FeatureLevel, GroupName, Lag, OperationPacing, ReplicaReport, ShardKey,
+    Cause, ClusterIdentity, FeatureLevel, FencingToken, GroupName, Lag, LogIndex, OperationPacing,
+    Outage, OutageCause, OutageId, ReplicaReport, ShardKey, TraceId, WallTime,
 };
 
 use crate::commands::envelope;
@@ -37,7 +38,31 @@ pub(crate) fn commands() -> Vec<Command> {
         }),
         write_znodes(),
         Command::Audit(quorate_coord::AuditCommand::ListZnodes),
+        record_outage(),
+        Command::Audit(quorate_coord::AuditCommand::QuorumRegained { after_ms: 12_000 }),
     ]
+}
+
+fn record_outage() -> Command {
+    let outage = Outage {
+        id: OutageId {
+            index: LogIndex(7),
+            session: Some(session().id),
+        },
+        cause: OutageCause::HandoverOverdue,
+        detail: "why".into(),
+        node: Some(node().name),
+        ending: Some(Cause::Overdue),
+        began_ms: WallTime(1_000),
+        servers_down_ms: 1,
+        groups: 3,
+        groups_unled: 2,
+        leaderless_ms: 5,
+        leaderless_ms_max: 4,
+        tenures: vec![(GroupName::new("logs/0000").unwrap(), FencingToken(6))],
+        trace: TraceId(u128::MAX),
+    };
+    Command::Audit(quorate_coord::AuditCommand::Outages(vec![outage]))
 }
 
 fn import_znodes() -> Command {
@@ -149,6 +174,7 @@ fn state() -> State {
     let lag = report_lag(&state);
     apply(&mut state, lag).unwrap();
     apply(&mut state, start_settling()).unwrap();
+    apply(&mut state, record_outage()).unwrap();
     apply(&mut state, import_znodes()).unwrap();
     apply(&mut state, open_client()).unwrap();
     let id = state.tree().sessions().next().unwrap();

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use quorate_keys::PublicKey;
 use quorate_record::{Endorsement, Subject};
 use quorate_text::Message;
-use quorate_types::{FeatureLevel, Principal, ReplicaId};
+use quorate_types::{FeatureLevel, Outage, Principal, ReplicaId};
 use serde::{Deserialize, Serialize};
 
 use crate::audit::RecordStore;
 use crate::command::Subcommand;
 use crate::command::permissions::Needs;
+use crate::context::Context;
+use crate::event::Event;
 use crate::level::Rule;
 use crate::reply::{Outcome, done};
 
@@ -34,12 +36,20 @@ pub enum AuditCommand {
     TransferLeader(Option<ReplicaId>),
     /// The caller reads the whole tree, whatever its ACLs say.
     ListZnodes,
+    /// A server has measured outages.
+    Outages(Vec<Outage>),
+    /// A server has lacked a quorum until a moment ago. Any other that had one later says so.
+    QuorumRegained {
+        /// For how long.
+        after_ms: u64,
+    },
 }
 
 impl Subcommand for AuditCommand {
     fn feature_level(&self) -> FeatureLevel {
         match self {
             Self::ListZnodes => Rule::Tree.level(),
+            Self::Outages(_) | Self::QuorumRegained { .. } => Rule::Outages.level(),
             _ => Rule::ServerAuditItems.level(),
         }
     }
@@ -61,7 +71,8 @@ impl Subcommand for AuditCommand {
                 Some((Message::TransferLeader { to }, vec![Subject::Servers]))
             }
             Self::ListZnodes => Some((Message::ListZnodes, Vec::new())),
-            Self::Endorse(_) => None,
+            // Each outage gets a line of its own when it is applied.
+            Self::Endorse(_) | Self::Outages(_) | Self::QuorumRegained { .. } => None,
         }
     }
 
@@ -70,17 +81,36 @@ impl Subcommand for AuditCommand {
             Self::Denied { user, call, .. } => {
                 user.as_ref().map_or(0, |caller| caller.as_str().len()) + call.len()
             }
-            Self::DownloadSnapshot | Self::TransferLeader(_) | Self::ListZnodes => 0,
+            Self::DownloadSnapshot
+            | Self::TransferLeader(_)
+            | Self::ListZnodes
+            | Self::QuorumRegained { .. } => 0,
+            Self::Outages(outages) => (outages.iter())
+                .map(|outage| size_of::<Outage>() + outage.text_bytes())
+                .sum(),
             Self::Endorse(_) => size_of::<(PublicKey, Endorsement)>(),
         }
     }
 }
 
 impl AuditCommand {
-    pub(crate) fn apply(&self, record: &mut Arc<RecordStore>) -> Outcome {
-        if let Self::Endorse(endorsed) = self {
-            let keys = &mut Arc::make_mut(record).level3.keys;
-            keys.endorse(&endorsed.0, endorsed.1);
+    pub(crate) fn apply(&self, record: &mut Arc<RecordStore>, cx: &mut Context<'_>) -> Outcome {
+        match self {
+            Self::Endorse(endorsed) => {
+                let keys = &mut Arc::make_mut(record).level3.keys;
+                keys.endorse(&endorsed.0, endorsed.1);
+            }
+            Self::Outages(outages) => {
+                let list = &mut Arc::make_mut(record).outages;
+                outages.iter().for_each(|outage| list.record(cx, outage));
+            }
+            &Self::QuorumRegained { after_ms } => {
+                cx.events.push(Event::QuorumRegained { after_ms });
+            }
+            Self::Denied { .. }
+            | Self::DownloadSnapshot
+            | Self::TransferLeader(_)
+            | Self::ListZnodes => {}
         }
         done()
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 use quorate_types::{ClusterTime, NodeHealth, NodeName, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
@@ -86,6 +87,15 @@ impl AgentStore {
     #[must_use]
     pub fn knows(&self, node: &NodeName) -> bool {
         self.known.contains_key(node)
+    }
+
+    /// The nodes whose agents have come, gone or reported since an earlier version. It skips what
+    /// the two versions share.
+    pub fn changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a NodeName> {
+        earlier.known.diff(&self.known).map(|change| match change {
+            DiffItem::Add(node, _) | DiffItem::Remove(node, _) => node,
+            DiffItem::Update { new, .. } => new.0,
+        })
     }
 
     pub(crate) fn present_on(&self, node: &NodeName) -> Option<&Agent> {

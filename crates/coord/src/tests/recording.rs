@@ -163,3 +163,46 @@ fn keys_and_tenures_of_one_item_fit_into_a_message_together() {
     assert!(sizes.iter().sum::<usize>() > 6_000_000, "{sizes:?}");
     assert!(sizes.iter().all(|it| *it < 4_000_000), "{sizes:?}");
 }
+
+#[test]
+fn an_outage_is_recorded_once_whichever_servers_send_it() {
+    use quorate_types::{LogIndex, Outage, OutageCause, OutageId, TraceId, WallTime};
+
+    let outage = |index, leaderless_ms| Outage {
+        id: OutageId {
+            index: LogIndex(index),
+            session: None,
+        },
+        cause: OutageCause::ServersDown,
+        detail: "é".repeat(500),
+        node: None,
+        ending: None,
+        began_ms: WallTime(1),
+        servers_down_ms: 9,
+        groups: 1,
+        groups_unled: 0,
+        leaderless_ms,
+        leaderless_ms_max: leaderless_ms,
+        tenures: Vec::new(),
+        trace: TraceId(1),
+    };
+    let record = |outages| Command::Audit(crate::AuditCommand::Outages(outages));
+    let mut world = recorded();
+    world.apply(record(vec![outage(1, 5)])).unwrap_err();
+    let level = crate::Rule::Outages.level();
+    world.apply(Command::RaiseFeatureLevel { level }).unwrap();
+    let revision = world.state.revision();
+    world.apply(record(vec![outage(1, 5)])).unwrap();
+    world
+        .apply(record(vec![outage(1, 6), outage(2, 7)]))
+        .unwrap();
+    assert_eq!(items(&world)[0].changes.len(), 1);
+    let kept = world.state.record().outages().iter();
+    let kept = kept.map(|outage| (outage.leaderless_ms, outage.detail.len()));
+    assert_eq!(Vec::from_iter(kept), [(5, 256), (7, 256)]);
+    assert_eq!(world.state.revision(), revision, "clients see no change");
+
+    let many = (3..1_000).map(|index| outage(index, 1)).collect();
+    world.apply(record(many)).unwrap();
+    assert_eq!(world.state.record().outages().iter().count(), 500);
+}

@@ -169,7 +169,12 @@ impl World {
             self.state.revision().0 <= before.0 + 2,
             "more than the deadlines' and the command's revision"
         );
-        let is_noted = |event: &Event| matches!(event, Event::Recorded { .. });
+        let is_noted = |event: &Event| {
+            matches!(
+                event,
+                Event::Recorded { .. } | Event::OutageRecorded(_) | Event::QuorumRegained { .. }
+            )
+        };
         assert!(
             events.iter().all(is_noted) || self.state.revision() > before,
             "events without a revision"

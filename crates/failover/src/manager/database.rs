@@ -262,7 +262,7 @@ impl Database {
     /// Why there is no current observation, for people.
     pub(super) fn failure(&self) -> String {
         match &self.outage {
-            Some(Outage::Stopped(why)) => why.clone(),
+            Some(Outage::Stopped(why)) => format!("{}{why}", NodeHealth::DATABASE_STOPPED),
             Some(Outage::Unknown(why)) if why != NodeHealth::DATABASE_SILENT => {
                 format!("{}{why}", NodeHealth::DATABASE_FAILS)
             }

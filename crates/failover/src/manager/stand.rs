@@ -40,7 +40,7 @@ impl Manager {
     /// Why the agent leaves a database alone that it has never managed.
     pub(super) fn reason_to_abstain(&self, seen: &Observation) -> Option<&'static str> {
         let Some(set) = self.session.set() else {
-            return Some("the servers have given it no replica");
+            return Some(Status::NO_REPLICA);
         };
         let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
         // An agent that has lost its file learns from its peers that the data is the set's.

@@ -78,7 +78,7 @@ impl Manager {
         let problem = match self.reason_to_abstain(seen) {
             Some(reason) if !self.stored.is_managed => reason,
             _ if self.stands_aside(now) => Status::STANDS_ASIDE,
-            _ if self.session.assignment().is_none() => "the servers have given it no replica",
+            _ if self.session.assignment().is_none() => Status::NO_REPLICA,
             _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
             _ if !is_listed => "it is not a member of the replica set",
             _ if !self.is_member() => {

@@ -16,11 +16,18 @@ test("a failover and an outage show without a reload", async (context) => {
   await lab.page.keyboard.press("Enter");
   await lab.page.waitForURL("**/ui/groups?q=rders");
   await lab.page.getByRole("link", { name: "orders/1" }).press("Enter");
-  await lab.sees("n1: its session expired");
+  await lab.sees("node n1 crashed; orders/1 had no leader");
   lab.spawn("contend orders/1 --name n2 --label zone=b -- sleep 600");
   await lab.sees("active: n2 leads");
   await lab.look("group");
-  await lab.visit("nodes?q=n2", "quorate node drain n2");
+  assert.equal(await lab.page.getByText("group transfer").count(), 0, "n2 has no successor");
+  await lab.visit("nodes?troubled=true", "its session has expired");
+  await lab.visit("outages", "node_crashed");
+  await lab.visit("node?name=n1", "its session expired");
+  await lab.visit("node?name=n2", "quorate node drain n2");
+  lab.run("node cordon n2");
+  await lab.sees("quorate node uncordon n2");
+  assert.equal(await lab.page.getByText("quorate node cordon").count(), 0);
   await lab.visit("audit?group=orders/1&kind=tenure", "n1 no longer leads");
 
   const { servers } = await lab.api("overview");
@@ -29,6 +36,10 @@ test("a failover and an outage show without a reload", async (context) => {
   await lab.visit("overview", "All is well");
   lab.servers[frozen].kill("SIGSTOP");
   await lab.sees("Servers up: 2 of 3");
+  await lab.visit(`server?name=s${frozen}`, `it does not answer server s${shown}`);
+  await lab.visit(`server?name=s${shown}`, "it started with release");
+  await lab.visit("servers", "down");
+  await lab.visit("overview", "Time without a leader");
   lab.servers[3 - shown - frozen].kill("SIGKILL");
   await lab.sees("Stale: this server cannot confirm");
   await lab.sees("Quorum: No");
@@ -45,6 +56,12 @@ test("pages are complete, text stays text, and a team sees only its own", async 
   lab.run("group create", ...names, odd);
   lab.spawn("contend --name n1", ...names, "--", "sleep", "600");
   writeFileSync(`${lab.directory}/a.toml`, "node = 'n1'\n[commands.fail]\nrun = ['false']");
+  const health = "[health]\nrun = ['sh', '-c', 'echo disk is gone; false']";
+  writeFileSync(
+    `${lab.directory}/b.toml`,
+    `node = 'sick'\n[commands.r]\nrun = ['true']\n${health}`,
+  );
+  lab.spawn("agent --config b.toml");
   lab.spawn("agent --config a.toml");
   await lab.visit("groups", "active");
   for (const route of ["groups?prefix=jobs/", "audit?kind=tenure"]) {
@@ -61,7 +78,16 @@ test("pages are complete, text stays text, and a team sees only its own", async 
   lab.run("node cordon n1");
   lab.run("op run migrate jobs/ --expand fail --backfill fail --contract fail");
   await lab.visit("operations", "0 of");
+  await lab.visit("nodes", "disk is gone");
   await lab.visit("operation?name=1", "quorate op cancel 1");
+
+  for (const name of ["o1", "o2"]) lab.spawn(`contend --name ${name}`, odd, "--", "sleep", "600");
+  await lab.visit(`group?name=${encodeURIComponent(odd)}`, "group transfer");
+  const copied = await lab.page.locator(".command code").textContent();
+  assert.equal(
+    execFileSync("sh", ["-c", `printf '%s ' ${copied}`]).toString(),
+    `quorate group transfer ${odd} `,
+  );
 
   for (const role of ["ada admin", "olga viewer orders/"]) {
     lab.run(`access grant ${role}`);
@@ -76,12 +102,8 @@ test("pages are complete, text stays text, and a team sees only its own", async 
   await lab.page.getByLabel("Password").fill("pw");
   await lab.page.keyboard.press("Enter");
   await lab.page.getByRole("link", { name: odd }).click();
-  const copied = await lab.page.locator(".command code").textContent();
-  assert.equal(
-    execFileSync("sh", ["-c", `printf '%s ' ${copied}`]).toString(),
-    `quorate group transfer ${odd} `,
-  );
   await lab.visit("approvals", "<img/src=x>");
+  assert.equal(await lab.page.locator(".command").count(), 0, "a viewer may decide nothing");
   const token = await lab.page.evaluate(() => sessionStorage.getItem("token"));
   const filtered = [
     "overview",
@@ -89,10 +111,12 @@ test("pages are complete, text stays text, and a team sees only its own", async 
     "groups?prefix=jobs/",
     "approvals",
     "nodes",
+    "node?name=n1",
+    "outages",
     "operations",
   ];
   for (const route of filtered) {
-    assert.doesNotMatch(JSON.stringify(await lab.api(route, token)), /jobs/, route);
+    assert.doesNotMatch(JSON.stringify(await lab.api(route, token)), /jobs|disk is gone/, route);
     assert.equal((await lab.api(route)).status, 401);
   }
   for (const route of ["group?name=jobs/1", "shards?name=jobs", "audit", "history"]) {

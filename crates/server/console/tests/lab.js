@@ -137,7 +137,10 @@ export class Lab {
       );
       const directory = process.env.SCREENSHOTS;
       if (directory)
-        await this.page.screenshot({ path: `${directory}/${name}-${colorScheme}.png` });
+        await this.page.screenshot({
+          path: `${directory}/${name}-${colorScheme}.png`,
+          fullPage: true,
+        });
     }
   }
 }

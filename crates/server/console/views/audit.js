@@ -5,7 +5,7 @@ import {
   banner,
   card,
   choice,
-  command,
+  commands,
   field,
   filters,
   link,
@@ -17,6 +17,7 @@ import {
 /** @typedef {{at_ms: number, by: string, what: string, trace?: string}} Line */
 
 const KINDS = {
+  outage: "Outages",
   tenure: "Tenures",
   session: "Sessions",
   ordered: "Orders",
@@ -25,7 +26,10 @@ const KINDS = {
   key: "Keys",
 };
 
-/** @param {import("../api.js").Page<Line> & {is_on: boolean, first_kept: number}} page */
+/**
+ * @param {import("../api.js").Page<Line> & {is_on: boolean, first_kept: number,
+ *   commands: string[]}} page
+ */
 export function audit(page) {
   const empty = page.next
     ? "Nothing so far; the next page searches further back."
@@ -51,9 +55,6 @@ export function audit(page) {
       !page.next && page.first_kept > 0 && h("p.muted", {}, "Older items have expired."),
     ),
     pager(page),
-    card(
-      "Commands",
-      page.is_on ? command("Verify the log", "audit verify") : command("Turn it on", "audit on"),
-    ),
+    commands(page.commands),
   ];
 }

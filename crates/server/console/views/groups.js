@@ -1,4 +1,4 @@
-// Groups, the leaders of one group, and nodes.
+// Groups, and the leaders of one group.
 
 import { h } from "../dom.js";
 import {
@@ -6,8 +6,7 @@ import {
   banner,
   card,
   choice,
-  command,
-  count,
+  commands,
   duration,
   field,
   filters,
@@ -15,28 +14,26 @@ import {
   link,
   nodeLink,
   pager,
-  parameter,
   table,
   toneOf,
 } from "../widgets.js";
+import { outageTable } from "./outages.js";
 
 /** @import {Page} from "../api.js" */
 /**
  * @typedef {{name: string, phase: string, leader: string | null, tenure: number, token: number,
  *   contenders: number}} Group
  * @typedef {{node: string, token: number, began_ms: number, ended_ms: number | null,
- *   cause: string | null, was_waited_out?: boolean}} Leader
+ *   cause: string | null, outage?: import("./outages.js").Outage | null}} Leader
  * @typedef {{reason: string, pending: string[],
  *   contenders: {node: string, priority: number, verdict: string}[]}} Why
- * @typedef {{name: string, labels: Record<string, string>, admission: string, is_live: boolean,
- *   ttl_ms: number, tenures: number}} Member
  * @typedef {{from: number, to: number, leader?: Leader, cause?: string}} Period
  */
 
 /** @type {Record<string, string>} */
 const CAUSES = {
-  expired: "its session expired, one TTL after it fell silent",
-  released: "it released the group",
+  expired: "its session expired",
+  released: "it handed the group over, or left it",
   closed: "it closed its session",
   ordered: "an order revoked its tenure",
   overdue: "it missed a deadline",
@@ -71,11 +68,8 @@ function periodsOf(leaders, now) {
     /** @type {Period[]} */
     const periods = [{ from: leader.began_ms, to: leader.ended_ms ?? now, leader }];
     if (leader.ended_ms !== null) {
-      // The state does not keep the moment of a revocation.
-      const wait = leader.was_waited_out
-        ? "; nobody led during the wait for it to stop either, which the gap may lack"
-        : "";
-      const cause = `${leader.node}: ${CAUSES[leader.cause ?? ""] ?? leader.cause}${wait}`;
+      const cause =
+        leader.outage?.what ?? `${leader.node}: ${CAUSES[leader.cause ?? ""] ?? leader.cause}`;
       periods.push({ from: leader.ended_ms, to: leaders[at + 1]?.began_ms ?? now, cause });
     }
     return periods;
@@ -105,8 +99,12 @@ function timeline(periods, now) {
   ];
 }
 
-/** @param {{group: Group, why: Why, leaders: Leader[], now_ms: number}} answer */
-export function group({ group: { name, phase, contenders: total }, why, leaders, now_ms: now }) {
+/**
+ * @param {{group: Group, why: Why, leaders: Leader[], now_ms: number, commands: string[],
+ *   outages: import("./outages.js").Outage[]}} answer
+ */
+export function group({ group, why, leaders, now_ms: now, outages, commands: offered }) {
+  const { name, phase, contenders: total } = group;
   const periods = periodsOf(leaders, now);
   const history = table(periods.toReversed(), "None of its last tenures had a leader.", {
     Leader: (it) => (it.leader ? nodeLink(it.leader.node) : badge("none", "bad")),
@@ -133,42 +131,7 @@ export function group({ group: { name, phase, contenders: total }, why, leaders,
         : "Contenders",
       contenders,
     ),
-    card(
-      "Commands",
-      command("Hand the leadership over", "group transfer", name),
-      phase === "polling" &&
-        command("See what electing without the missing data would lose", "accept-loss", name),
-    ),
-  ];
-}
-
-/** @param {Page<Member>} page */
-export function nodes(page) {
-  const chosen = page.items.find((it) => it.name === parameter("q"))?.name;
-  const rows = table(page.items, "No node matches. Dead nodes may be missing.", {
-    Node: (it) => nodeLink(it.name),
-    Session: (it) => badge(it.is_live ? "up" : "down"),
-    Admission: (it) => badge(it.admission),
-    Groups: (it) => link(count(it.tenures), "groups", { node: it.name }),
-    TTL: (it) => (it.is_live ? duration(it.ttl_ms) : "–"),
-    Labels: (it) =>
-      h(
-        "div.row",
-        {},
-        Object.entries(it.labels).map(([key, value]) => badge(`${key}=${value}`)),
-      ),
-    History: (it) => link("audit log", "audit", { node: it.name }),
-  });
-  return [
-    filters(field("Name or label contains", "q")),
-    card("", rows),
-    pager(page),
-    chosen &&
-      card(
-        "Commands",
-        command("Hand over all that it leads", "node drain", chosen),
-        command("Stop electing it", "node cordon", chosen),
-        command("Elect it again", "node uncordon", chosen),
-      ),
+    outages.length > 0 && card("Outages", outageTable(outages)),
+    commands(offered, name),
   ];
 }

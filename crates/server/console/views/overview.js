@@ -1,12 +1,15 @@
 // Is anything wrong?
 
+import { graphs } from "../charts.js";
 import { h } from "../dom.js";
-import { badge, banner, card, command, count, duration, table, url } from "../widgets.js";
+import { banner, card, command, count, link, url } from "../widgets.js";
+import { outageTable } from "./outages.js";
+import { serverCard } from "./servers.js";
 
 /**
- * @typedef {{name: string, address: string, region: string, role: string, is_up: boolean,
- *   is_drained: boolean, round_trip_us: number | null}} Server
- * @typedef {{servers: Server[], mode: string, mode_reasons: string[], version: string,
+ * @typedef {{servers: import("./servers.js").Server[], mode: string, mode_reasons: string[],
+ *   version: string, nodes_unhealthy: number | null, outages: import("./outages.js").Outage[],
+ *   last_hour: import("../charts.js").Minute[],
  *   quorum: {can_commit: boolean, term: number},
  *   warnings: {message: string}[], groups: number, groups_leaderless: number,
  *   shards_under_replicated: number, shards_stuck: number, operations_running: number | null,
@@ -26,6 +29,7 @@ function backboneTiles(it) {
       value: `${up} of ${it.servers.length}`,
       note: `this one runs ${it.version}`,
       tone: up < it.servers.length ? "bad" : "good",
+      href: url("servers"),
     },
     hasQuorum
       ? { title: "Quorum", value: "Yes", note: "the servers have a leader", tone: "good" }
@@ -46,6 +50,13 @@ function workTiles(it) {
       `of ${count(it.groups)} groups`,
       "bad",
       url("groups", { troubled: "true" }),
+    ],
+    [
+      "Unhealthy nodes",
+      it.nodes_unhealthy,
+      "by their agents' reports",
+      "warn",
+      url("nodes", { troubled: "true" }),
     ],
     [
       "Under-replicated shards",
@@ -115,23 +126,21 @@ function draw({ title, value, note, tone, href }) {
 /** @param {Overview} answer */
 export function overview(answer) {
   const tiles = [...backboneTiles(answer), ...workTiles(answer)];
-  const servers = table(answer.servers, "", {
-    Name: (it) => it.name,
-    State: (it) => [badge(it.is_up ? "up" : "down"), it.is_drained && " drained"],
-    Role: (it) => badge(it.role),
-    Address: (it) => h("code", {}, it.address),
-    Region: (it) => it.region || "–",
-    "Round trip": (it) => (it.is_up && it.round_trip_us ? duration(it.round_trip_us / 1000) : "–"),
-  });
   return [
     verdict(answer, tiles),
-    h("div.tiles", {}, tiles.map(draw)),
-    card(`Servers in term ${answer.quorum.term}`, servers),
+    h("div.tiles.three", {}, tiles.map(draw)),
+    h("h2", {}, "The last hour"),
+    graphs(answer.last_hour, answer.meta.server),
+    card(
+      "The last outages",
+      outageTable(answer.outages.slice(0, 3)),
+      answer.outages.length > 3 && link("All outages", "outages"),
+    ),
+    serverCard(answer.servers, answer.quorum.term),
     card(
       "Commands",
       command("Ask each server for its own warnings", "status"),
-      command("Check before you stop a server", "member drain NAME --dry-run"),
-      command("See what to tune", "advise"),
+      answer.nodes_unhealthy !== null && command("See what to tune", "advise"),
     ),
   ];
 }

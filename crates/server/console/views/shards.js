@@ -5,12 +5,13 @@ import {
   badge,
   card,
   choice,
-  command,
+  commands,
   count,
   filters,
   groupLink,
   link,
   nodeLink,
+  offers,
   pager,
   parameter,
   table,
@@ -24,7 +25,7 @@ import {
  *   leaderless: number, under_replicated: number}} ShardSet
  * @typedef {{shard: string, replicas: {node: string, status: string}[], waits_for?: string}} Shard
  * @typedef {{node: string, zone: string | null, is_away: boolean, is_drained: boolean}} Host
- * @typedef {Shard & {set: string,
+ * @typedef {Shard & {set: string, commands: string[],
  *   reported: {node: string, role: string, lag: number | null}[] | null}} Database
  */
 
@@ -84,7 +85,7 @@ const nodesIn = (shard, ...states) =>
     .map((it) => it.node)
     .join(", ") || "–";
 
-/** @param {Page<Shard> & {hosts: Host[]}} page */
+/** @param {Page<Shard> & {hosts: Host[], commands: string[]}} page */
 export function shards(page) {
   const zones = [
     ...Map.groupBy(page.hosts, (it) => (it.zone === null ? "No zone" : `Zone ${it.zone}`)),
@@ -117,16 +118,12 @@ export function shards(page) {
     ),
     pager(page),
     card("Moves", moves),
-    card(
-      "Commands",
-      command("Even out the nodes", "shards rebalance", parameter("name")),
-      command("Move one replica", "shards move SHARD FROM TO"),
-    ),
+    commands(page.commands, parameter("name")),
   ];
 }
 
 /** @param {Database} database */
-function drawDatabase({ set, shard, replicas, reported }) {
+function drawDatabase({ set, shard, replicas, reported, commands: offered }) {
   const rows = replicas.map((it) => ({ ...it, ...reported?.find(({ node }) => node === it.node) }));
   return card(
     link(set, "group", { name: shard }),
@@ -138,8 +135,7 @@ function drawDatabase({ set, shard, replicas, reported }) {
     }),
     !reported &&
       h("p.muted", {}, "No primary's agent has reported to this server in the last 15 s."),
-    command("Ask the agents", "redis status", set),
-    command("Switch the primary", "redis switch", set),
+    offers(offered, set),
   );
 }
 

@@ -6,12 +6,13 @@ import {
   banner,
   card,
   choice,
-  command,
+  commands,
   duration,
   filters,
   groupLink,
   link,
   nodeLink,
+  offers,
   pager,
   table,
   time,
@@ -26,9 +27,9 @@ import {
  * @typedef {{stage: string, status: string, node: string | null, said: string,
  *   step: {run: string, arguments: string[], on: {node?: string, leader?: string}}}} Step
  * @typedef {{number: number, what: string, by: string, left_ms: number, approvals: number,
- *   from: string, approved_by: string[]}} Change
- * @typedef {{id: number, found_at: number, tail: {shard: {name: string}, node: string,
- *   state: string, problem: string | null, counts: Record<string, number>}}} Divergence
+ *   from: string, approved_by: string[], commands: string[]}} Change
+ * @typedef {{id: number, found_at: number, commands: string[], tail: {shard: {name: string},
+ *   node: string, state: string, problem: string | null, counts: Record<string, number>}}} Divergence
  */
 
 /** @param {Operation} it */
@@ -63,9 +64,9 @@ function placeOf({ node, step: { on } }) {
   return nodeLink(node ?? on.node ?? null);
 }
 
-/** @param {Page<Step> & {operation: Operation}} page */
+/** @param {Page<Step> & {operation: Operation, commands: string[]}} page */
 export function operation(page) {
-  const { number, title, paused, is_over } = page.operation;
+  const { number, title, paused } = page.operation;
   const state = stateOf(page.operation);
   const steps = table(page.items, "It has no more steps.", {
     Stage: (it) => it.stage,
@@ -74,22 +75,11 @@ export function operation(page) {
     State: (it) => badge(it.status),
     Details: (it) => it.said,
   });
-  const orders = paused
-    ? [
-        ["Go on", "op resume"],
-        ["Try failed steps again", "op retry"],
-      ]
-    : [["Begin no more steps", "op pause"]];
-  orders.push(["End it without undoing", "op cancel"]);
   return [
     banner(toneOf(state), `${state}: ${title}`, progress(page.operation), paused),
     card("Steps", steps),
     pager(page),
-    !is_over &&
-      card(
-        "Commands",
-        orders.map(([purpose, words]) => command(purpose, words, number)),
-      ),
+    commands(page.commands, number),
   ];
 }
 
@@ -106,15 +96,14 @@ export function approvals(page) {
         `It needs ${it.approvals} from the role ${it.from} within ${duration(it.left_ms)}. `,
         `Approved by: ${it.approved_by.join(", ") || "nobody"}.`,
       ),
-      command("Approve it", "approvals approve", it.number),
-      command("Reject it", "approvals reject", it.number),
+      offers(it.commands, it.number),
     ),
   );
   return [...cards, pager(page)];
 }
 
 /** @param {Divergence} divergence */
-function drawDivergence({ id, found_at, tail }) {
+function drawDivergence({ id, found_at, tail, commands: offered }) {
   const counts = Object.entries(tail.counts).map(([outcome, number]) => `${number} ${outcome}`);
   return card(
     [`Divergence ${id} `, badge(tail.state)],
@@ -129,12 +118,7 @@ function drawDivergence({ id, found_at, tail }) {
       ` UTC: ${counts.join(", ")}`,
     ),
     tail.problem && h("p", {}, tail.problem),
-    tail.state === "saved" && [
-      command("Preview a merge", "divergence merge --dry-run", id),
-      command("Merge by the rules", "divergence merge", id),
-    ],
-    !["resolved", "dropped"].includes(tail.state) &&
-      command("Give up the held writes", "divergence discard", id),
+    offers(offered, id),
   );
 }
 

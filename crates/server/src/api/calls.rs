@@ -1,13 +1,13 @@
 //! Hands calls to the step thread.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_coord::kv::KvOp;
 use quorate_coord::tree::TreeCommand;
 use quorate_coord::{Command, State};
 use quorate_heap::{BUFFER_BYTES_MIN, uncharged};
-use quorate_replica::admission::{Class, WriteCost};
+use quorate_replica::admission::{Class, Source, WriteCost};
 use quorate_replica::{Proposal, Refusal, Request, Response, Status};
 use quorate_types::{LogIndex, Revision, SessionId};
 use tokio::runtime::Handle;
@@ -88,6 +88,7 @@ impl Calls {
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
     /// the outcome is unknown.
     pub(crate) async fn call(&self, context: &CallContext, mut request: Request) -> Response {
+        let began = Instant::now();
         let mut traced = self.traces.of_request(context.span);
         let permit = match &mut request {
             Request::Propose(proposal) => match self.admit(&context.origin, proposal).await {
@@ -121,6 +122,9 @@ impl Calls {
         let response = receiver
             .await
             .map_or(Response::Unknown, |(response, _)| response);
+        if context.origin.source != Source::Server {
+            self.metrics.call_seconds.record(began.elapsed());
+        }
         if let Some(traced) = traced {
             traced.finish(&response, &self.publisher);
         }

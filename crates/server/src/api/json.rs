@@ -5,9 +5,13 @@
 
 mod audit;
 mod cache;
+mod commands;
 mod groups;
 mod lists;
+mod nodes;
+mod outages;
 mod overview;
+mod servers;
 mod tree;
 
 use std::sync::Arc;
@@ -146,6 +150,10 @@ impl Ask {
             "groups" => self.groups(),
             "group" => self.group(),
             "nodes" => Ok(self.nodes()),
+            "node" => self.node(),
+            "servers" => self.servers().await,
+            "server" => self.server().await,
+            "outages" => self.outages(),
             "sets" => self.sets(),
             "shards" => self.shards(),
             "databases" => Ok(self.databases()),
@@ -249,7 +257,9 @@ async fn serve(
     let status = match error.kind {
         ApiErrorKind::Invalid => StatusCode::BAD_REQUEST,
         ApiErrorKind::PermissionDenied => StatusCode::FORBIDDEN,
-        ApiErrorKind::UnknownGroup | ApiErrorKind::UnknownOperation => StatusCode::NOT_FOUND,
+        ApiErrorKind::UnknownGroup | ApiErrorKind::UnknownNode | ApiErrorKind::UnknownOperation => {
+            StatusCode::NOT_FOUND
+        }
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
     (

@@ -38,6 +38,40 @@ fn is_unreachable(api: &ApiState, id: ReplicaId) -> bool {
     (api.peers.path(id)).is_some_and(|it| it.down_for() >= SILENCE_MAX)
 }
 
+/// What this server can tell of another one's problems.
+pub(crate) fn seen_from_here(api: &ApiState, status: &Status, id: ReplicaId) -> Vec<Warning> {
+    let peer = status.progress.iter().find(|peer| peer.id == id);
+    let is_silent = peer.is_some_and(|it| crate::clock::now().since(it.heard_at) >= SILENCE_MAX);
+    if is_silent || is_unreachable(api, id) {
+        return vec![Warning::new(
+            "server_down",
+            format!("it does not answer server {}", api.name),
+        )];
+    }
+    let path = api.peers.path(id);
+    let problems = [
+        (
+            path.as_ref().is_some_and(|it| it.trouble.is_disk_stalled()),
+            "disk_stalled",
+            "its disk is stalled",
+        ),
+        (
+            lags(api, status, id),
+            "server_lags",
+            "it is over 3 s behind the leader",
+        ),
+        (
+            path.as_ref().is_some_and(|it| it.trouble.has_warning()),
+            "server_warns",
+            "it has a warning; see its console, or `quorate status`",
+        ),
+    ];
+    let found = problems.into_iter().filter(|(is_found, ..)| *is_found);
+    found
+        .map(|(_, code, text)| Warning::new(code, text.to_owned()))
+        .collect()
+}
+
 pub(super) fn warnings(api: &ApiState, status: &Status) -> Vec<Warning> {
     let known = api.membership.borrow().clone();
     let (voters, mut all) = (known.configuration.voters(), Vec::new());

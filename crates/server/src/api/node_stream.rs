@@ -454,7 +454,7 @@ impl<'a> NodeStream<'a> {
             }
             (None, _) => {}
         }
-        history.note_connected_at_end(id);
+        history.note_connected_at_end(id, self.kept_at.map(|at| at.elapsed()));
     }
 
     /// Ends the stream of a session that has ended, after sending the waiting answers.

@@ -63,12 +63,16 @@ impl Facts {
         match change {
             Change::Ordered {
                 what, approvals, ..
-            } => Self {
-                change: what.message(),
-                approvals: approvals.clone(),
-                order: Some(what.clone()),
-                ..of_kind("ordered")
-            },
+            } => {
+                let change = what.message();
+                let is_outage = matches!(change, Some(Message::Outage { .. }));
+                Self {
+                    change,
+                    approvals: approvals.clone(),
+                    order: Some(what.clone()),
+                    ..of_kind(if is_outage { "outage" } else { "ordered" })
+                }
+            }
             Change::Elected { leader, .. } => Self {
                 server: Some(*leader),
                 term: Some(item.term),

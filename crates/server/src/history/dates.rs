@@ -10,7 +10,7 @@ use super::push_bounded;
 
 const STEPS_MAX: usize = 1_024;
 /// A smaller difference may be the time that an entry took to be applied.
-pub(super) const STEP_MS_MIN: u64 = 500;
+const STEP_MS_MIN: u64 = 500;
 
 /// Both clocks in milliseconds, at the first entry that this server saw after each step.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

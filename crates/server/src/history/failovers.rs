@@ -1,138 +1,182 @@
-//! Follows each failover from the entry that ends tenures until their groups are led again. Every
-//! server counts it; the leader also logs and traces it.
+//! Follows each failover and handover from the entry that ends tenures until their groups are led
+//! again. Every server does, and passes what it has measured to `outages`. Times are Unix
+//! milliseconds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use foldhash::HashMap;
 use opentelemetry::KeyValue;
 use quorate_coord::{Event, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{Cause, GroupName, LogIndex, NodeName, Phase, SessionId, TraceId};
+use quorate_types::{
+    Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, Phase, SessionId,
+    TraceId, WallTime,
+};
+use tokio::time::{Instant, sleep_until};
 
-use super::{Expiry, Failovers, lock};
+use super::diagnosis::{Diagnosis, Evidence, Loss, Silence};
+use super::outages::{self, Handover, Knowledge, Measured, leads, time_of};
+use super::sessions::NodeSessions;
+use super::{Failovers, lock, quorum_gaps, timelines};
 use crate::api::ApiState;
+use crate::clock;
 use crate::traces::Span;
 
-/// How many groups are followed at once, and how many of one failover get spans.
+/// How many groups are followed at once.
 const GAPS_MAX: usize = 200_000;
-const TRACED_GROUPS_MAX: u64 = 10;
-/// A failover that takes longer is counted with this time, and ends as an error.
-const OPEN_MAX: Duration = Duration::from_mins(10);
+/// A node's health and the end of its stream may arrive after the end of its tenure.
+const EVIDENCE_MS: u64 = 1_000;
+/// A group without any contender is given up after this time.
+const ABANDONED_MS: u64 = 600_000;
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
-/// An entry, and the session whose tenures it has ended.
-type Key = (LogIndex, Option<SessionId>);
-
-#[derive(Clone)]
+/// The tenures that one entry has taken from one session.
 struct Failover {
     span: Span,
-    cause: Cause,
-    node: String,
-    /// For an expiry, the node's last keep-alive, or its first election after that.
-    began: SystemTime,
-    groups: u64,
-    unled: u64,
-    led: Failovers,
+    node: Option<NodeName>,
+    loss: Loss,
+    /// When the oldest of the tenures became active.
+    led_since_ms: u64,
+    /// The first few. They also get a span for each phase.
+    tenures: Vec<(GroupName, FencingToken)>,
+    /// The number of its gaps.
+    open: u64,
+    /// The groups that were given up.
+    abandoned: u64,
+    /// The groups whose gaps are closed, with their times since the loss.
+    closed: Failovers,
+    diagnosis: Option<(Diagnosis, Knowledge)>,
 }
 
 /// A group without a leader.
 struct Gap {
-    failover: Key,
-    began: SystemTime,
+    failover: OutageId,
     /// When its phase began, if it gets spans.
-    phase_began: Option<SystemTime>,
+    phase_began_ms: Option<u64>,
 }
 
-/// # Invariants
-/// - Each failover's `unled` is the number of its gaps.
 #[derive(Default)]
 pub(super) struct Tracker {
-    /// The name and TTL of each node's session, which the state forgets at its end.
-    sessions: HashMap<SessionId, (NodeName, u64)>,
-    open: BTreeMap<Key, Failover>,
+    sessions: NodeSessions,
+    open: BTreeMap<OutageId, Failover>,
     gaps: HashMap<GroupName, Gap>,
+    /// Whether a failover may be waiting for its diagnosis.
+    has_new: bool,
 }
 
 /// What the events of one entry share.
-struct Moment<'a> {
-    api: &'a Arc<ApiState>,
+pub(super) struct Moment<'a> {
+    pub(super) api: &'a Arc<ApiState>,
     /// The state after the entry, or a later one.
-    state: &'a State,
-    entry: &'a AppliedEntry,
-    now: SystemTime,
-}
-
-impl Moment<'_> {
-    fn unix_ms(&self) -> u64 {
-        ms_between(SystemTime::UNIX_EPOCH, self.now)
-    }
-
-    /// When a node's session began, or this moment if that was earlier.
-    fn opened_ms(&self, node: &NodeName) -> Option<u64> {
-        let session = self.state.session(self.state.node(node)?.session?)?;
-        Some(self.unix_ms() + session.opened_at.ms_since(self.entry.cluster_time))
-    }
-}
-
-fn ms_between(earlier: SystemTime, later: SystemTime) -> u64 {
-    later
-        .duration_since(earlier)
-        .unwrap_or_default()
-        .as_millis() as u64
-}
-
-fn leads(api: &ApiState) -> bool {
-    api.role.borrow().leader == Some(api.own)
+    pub(super) state: &'a State,
+    pub(super) entry: &'a AppliedEntry,
+    pub(super) now_ms: u64,
 }
 
 impl Failover {
-    fn count(&mut self, groups: u64, ms: u64) {
-        self.led.add(Failovers {
-            count: groups,
-            leaderless_ms: groups * ms,
-            leaderless_ms_max: ms,
-        });
+    fn close(&mut self, groups: u64, now_ms: u64) {
+        let ms = now_ms.saturating_sub(self.loss.at_ms);
+        self.open -= groups;
+        self.closed.add(Failovers::of(groups, ms));
     }
 
-    fn finish(mut self, api: &ApiState, now: SystemTime) {
-        self.count(self.unled, ms_between(self.began, now));
-        let Self {
-            span,
+    /// The outage up to a moment, unless this is none.
+    fn outage(&self, id: OutageId, diagnosis: &Diagnosis, now_ms: u64) -> Option<Outage> {
+        let Diagnosis::Outage {
             cause,
-            node,
-            groups,
-            unled,
-            led,
-            ..
-        } = self;
-        lock(&api.history.events)
-            .hour_of(ms_between(SystemTime::UNIX_EPOCH, now))
-            .add_failovers(cause, led);
-        api.metrics
-            .failover_seconds
-            .record(Duration::from_millis(led.leaderless_ms_max));
-        if !leads(api) {
-            return;
+            began_ms,
+            detail,
+        } = diagnosis
+        else {
+            return None;
+        };
+        // If a dead node was elected, the time before that belongs to the last failover.
+        let began_ms = (*began_ms).max(self.led_since_ms).min(self.loss.at_ms);
+        let (before_ms, mut all) = (self.loss.at_ms - began_ms, self.closed);
+        all.add(Failovers::of(
+            self.open,
+            now_ms.saturating_sub(self.loss.at_ms),
+        ));
+        let is_agent_lost = self.loss.is_database && *cause == OutageCause::NodeCrashed;
+        Some(Outage {
+            id,
+            cause: *cause,
+            detail: match is_agent_lost {
+                true => "only its agent is known to have ended; its database may have served on",
+                false => detail,
+            }
+            .to_owned(),
+            node: self.node.clone(),
+            ending: Some(self.loss.ending),
+            began_ms: WallTime(began_ms),
+            servers_down_ms: 0,
+            groups: all.count,
+            groups_unled: self.open + self.abandoned,
+            leaderless_ms: all.leaderless_ms + all.count * before_ms,
+            leaderless_ms_max: all.leaderless_ms_max + before_ms,
+            tenures: self.tenures.clone(),
+            trace: self.span.trace,
+        })
+    }
+
+    fn diagnose(&mut self, api: &ApiState, id: OutageId) {
+        let history = &api.history;
+        let silence = id
+            .session
+            .and_then(|id| lock(&history.silences).get(&id).copied());
+        let evidence = Evidence {
+            silence,
+            trouble: (self.node.as_ref()).and_then(|it| lock(&history.troubles).get(it).cloned()),
+            follows_servers_outage: lock(&history.gaps).ended_near(self.loss.at_ms).is_some(),
+        };
+        let knowledge = match self.loss.relevant(silence) {
+            Some(Silence::Open { .. }) => Knowledge::OpenStream,
+            Some(Silence::Closed { .. }) => Knowledge::ClosedStream,
+            None if leads(api) => Knowledge::Leader,
+            None => Knowledge::Follower,
+        };
+        let diagnosis = self.loss.diagnose(evidence);
+        if let Some((session, outage)) = id.session.zip(self.outage(id, &diagnosis, 0)) {
+            super::sessions::note_unhealthy_release(api, session, &self.loss, &outage);
+            if self.loss.ending == Cause::Expired && leads(api) {
+                let times = [outage.began_ms.0, self.loss.at_ms].map(time_of);
+                let traces = &api.calls.traces;
+                traces.send(traces.child(self.span).finish("expiry", times, Vec::new()));
+            }
         }
-        // Handovers are routine, and a rebalance makes thousands.
-        if cause != Cause::Released {
-            tracing::info!(trace_id = %span.trace, ?cause, node, groups, unled, ms = led.leaderless_ms_max, "a failover has ended");
-        } else {
-            tracing::debug!(trace_id = %span.trace, node, groups, "a handover has ended");
+        self.diagnosis = Some((diagnosis, knowledge));
+    }
+
+    fn into_handover(self) -> Handover {
+        Handover {
+            span: self.span,
+            node: self.node,
+            began_ms: self.loss.at_ms,
+            groups: self.closed,
         }
-        let attributes = vec![
-            KeyValue::new("quorate.cause", format!("{cause:?}")),
-            KeyValue::new("quorate.node", node),
-            KeyValue::new("quorate.groups", groups.cast_signed()),
-        ];
-        let mut span = span.finish("failover", [self.began, now], attributes);
-        if unled > 0 {
-            span.status =
-                opentelemetry::trace::Status::error(format!("{unled} groups have no leader"));
+    }
+
+    /// Passes on a failover that has its diagnosis, and no gap left.
+    fn finish(mut self, api: &ApiState, id: OutageId) {
+        let (diagnosis, knowledge) = self.diagnosis.take().expect("it was diagnosed");
+        let (measured, knowledge) = match (self.outage(id, &diagnosis, 0), diagnosis) {
+            (Some(outage), _) => (Measured::Outage(outage.into()), knowledge),
+            (None, Diagnosis::Aftermath) => return,
+            (None, _) if self.loss.was_draining => {
+                return outages::on_handover(api, self.into_handover());
+            }
+            (None, _) => (
+                Measured::Handover(self.into_handover().into()),
+                Knowledge::Leader,
+            ),
+        };
+        if !outages::is_recorded(&api.publisher.version().state, id) {
+            lock(&api.history.queue).push(id, measured, knowledge);
+            api.history.queued.notify_one();
         }
-        api.calls.traces.send(span);
     }
 }
 
@@ -141,38 +185,22 @@ impl Tracker {
         Some(self.open.get(&self.gaps.get(group)?.failover)?.span.trace)
     }
 
-    /// The failovers that are not over, with their times so far.
-    pub(super) fn unfinished(&self) -> Vec<(Cause, Failovers)> {
-        let so_far = |mut it: Failover| {
-            it.count(it.unled, ms_between(it.began, SystemTime::now()));
-            (it.cause, it.led)
+    /// The outages that go on, with their times so far.
+    pub(super) fn unfinished(&self) -> Vec<Outage> {
+        let now_ms = clock::wall().0;
+        let so_far = |(id, failover): (&OutageId, &Failover)| {
+            failover.outage(*id, &failover.diagnosis.as_ref()?.0, now_ms)
         };
-        self.open.values().cloned().map(so_far).collect()
-    }
-
-    /// Returns whether the node has a session that was not known.
-    fn note_node(&mut self, state: &State, name: &NodeName) -> bool {
-        let session = state.node(name).and_then(|it| state.session(it.session?));
-        session.is_some_and(|it| {
-            self.sessions
-                .insert(it.key.id, (name.clone(), it.ttl_ms))
-                .is_none()
-        })
+        self.open.iter().filter_map(so_far).collect()
     }
 
     fn on_entry(&mut self, at: &Moment<'_>) {
-        if at
-            .entry
-            .events
-            .iter()
-            .any(|it| matches!(it, Event::Transition { .. }))
-        {
-            lock(&at.api.history.events)
-                .dates
-                .note(at.entry.cluster_time, at.unix_ms());
+        let events = &at.entry.events;
+        if (events.iter()).any(|event| matches!(event, Event::Transition { .. })) {
+            (lock(&at.api.history.events).dates).note(at.entry.cluster_time, at.now_ms);
         }
         let mut ended = Vec::new();
-        for event in &at.entry.events {
+        for event in events {
             match event {
                 Event::Transition {
                     from,
@@ -182,177 +210,111 @@ impl Tracker {
                     ..
                 } => match (from.is_believed(), to.is_believed()) {
                     (true, true) => {}
-                    (true, false) => {
-                        let before = self.open.len();
-                        self.open_gap(at, *cause, tenure);
-                        if *from == Phase::Active && self.open.len() > before {
-                            self.check_health(at, *cause, tenure);
-                        }
-                    }
+                    (true, false) => self.open_gap(at, *from, *cause, tenure),
                     (false, _) => self.advance_gap(at, [*from, *to], tenure),
                 },
-                Event::GroupDeleted { group } => self.close_gap(at, &group.name),
+                Event::GroupDeleted { group } => self.close_gap(at.now_ms, &group.name),
                 Event::SessionEnded { session, cause } => ended.push((session.id, *cause)),
-                Event::NodeChanged { node } if self.note_node(at.state, node) => {
-                    let mut events = lock(&at.api.history.events);
-                    if let Some(last) = events.expiry_of_node(node) {
-                        last.back_after_ms = last
-                            .back_after_ms
-                            .or(at.opened_ms(node).map(|it| it.saturating_sub(last.at_ms)));
-                    }
+                Event::NodeChanged { node } => self.sessions.on_node_changed(at, node),
+                Event::OutageRecorded(outage) => outages::on_recorded(at.api, outage),
+                Event::QuorumRegained { after_ms } => {
+                    quorum_gaps::on_announcement(at.api, *after_ms);
                 }
                 _ => {}
             }
         }
         for (session, cause) in ended {
-            self.on_session_ended(at, session, cause);
-        }
-        let begun = self
-            .open
-            .extract_if((at.entry.index, None).., |_, it| it.unled == 0);
-        begun.for_each(|(_, it)| it.finish(at.api, at.now));
-    }
-
-    fn on_session_ended(&mut self, at: &Moment<'_>, session: SessionId, cause: Cause) {
-        let Some((node, ttl_ms)) = self
-            .sessions
-            .remove(&session)
-            .filter(|_| cause == Cause::Expired)
-        else {
-            return;
-        };
-        let failover = self.open.get(&(at.entry.index, Some(session)));
-        let groups = failover.map_or(0, |it| it.groups);
-        if leads(at.api) {
-            tracing::info!(trace_id = %at.entry.trace, %node, ttl_ms, groups, "a node's session has expired");
-            if let Some(failover) = failover {
-                let traces = &at.api.calls.traces;
-                traces.send(traces.child(failover.span).finish(
-                    "expiry",
-                    [failover.began, at.now],
-                    Vec::new(),
-                ));
-            }
-        }
-        let mut events = lock(&at.api.history.events);
-        let expiry = Expiry {
-            at_ms: at.unix_ms(),
-            // After an older silence, the session went on through another server.
-            was_connected: (events.connected.get(&session))
-                .is_some_and(|at_ms| at_ms + ttl_ms >= at.unix_ms()),
-            was_closed: (events.closed.get(&session))
-                .is_some_and(|at_ms| at_ms + 2 * ttl_ms >= at.unix_ms()),
-            back_after_ms: at.opened_ms(&node).map(|it| it - at.unix_ms()),
-            was_unhealthy: false,
-            was_failing: false,
-            has_agent: at.state.agents().knows(&node),
-            session,
-            node,
-            ttl_ms,
-            groups,
-        };
-        events.push_expiry(expiry);
-    }
-
-    fn check_health(&self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {
-        if matches!(cause, Cause::Released | Cause::Closed)
-            && let Some((session, (node, ttl_ms))) = tenure
-                .holder
-                .and_then(|it| self.sessions.get_key_value(&it))
-            && at.state.agents().knows(node)
-        {
-            let release = Expiry {
-                at_ms: at.unix_ms(),
-                session: *session,
-                node: node.clone(),
-                ttl_ms: *ttl_ms,
-                groups: 1,
-                was_connected: false,
-                was_closed: false,
-                back_after_ms: None,
-                was_unhealthy: true,
-                was_failing: false,
-                has_agent: true,
-            };
-            tokio::spawn(super::unhealthy::note_release(
-                Arc::clone(at.api),
-                cause,
-                release,
-            ));
+            let failover = self.open.get(&OutageId {
+                index: at.entry.index,
+                session: Some(session),
+            });
+            let groups = failover.map_or(0, |it| it.open + it.closed.count);
+            self.sessions.on_session_ended(at, session, cause, groups);
         }
     }
 
-    fn open_gap(&mut self, at: &Moment<'_>, cause: Cause, tenure: &TenureOf) {
+    fn loss_of(&self, at: &Moment<'_>, from: Phase, cause: Cause, tenure: &TenureOf) -> Loss {
+        // Only the group's history tells the handover of a sick leader from a planned one.
+        let group = at.state.group(&tenure.key.group);
+        let mut past = group.iter().flat_map(|group| group.history.iter());
+        let past = past.find(|past| past.number == tenure.key.number);
+        let is_sick = cause == Cause::Released && past.is_some_and(|it| it.cause == Cause::Failed);
+        let has_agent = (tenure.node.as_ref()).is_some_and(|node| at.state.agents().knows(node));
+        Loss {
+            at_ms: at.now_ms,
+            ending: if is_sick { Cause::Failed } else { cause },
+            was_draining: from == Phase::Draining,
+            ttl_ms: tenure.holder.map_or(0, |id| self.sessions.ttl_ms(id)),
+            is_database: has_agent
+                && at
+                    .state
+                    .shard_reader()
+                    .membership(&tenure.key.group)
+                    .is_some(),
+        }
+    }
+
+    fn open_gap(&mut self, at: &Moment<'_>, from: Phase, cause: Cause, tenure: &TenureOf) {
         let name = &tenure.key.group;
         // A job that is done leaves its group on purpose.
         let is_left = || {
-            at.state
-                .group(name)
-                .is_none_or(|it| it.deleting || it.contenders.is_empty())
+            let group = at.state.group(name);
+            group.is_none_or(|group| group.deleting || group.contenders.is_empty())
         };
         if self.gaps.len() >= GAPS_MAX || cause != Cause::Expired && is_left() {
             return;
         }
-        let (key, traces) = ((at.entry.index, tenure.holder), &at.api.calls.traces);
-        let expired = tenure.holder.filter(|_| cause == Cause::Expired);
-        let ttl_ms = expired
-            .and_then(|it| self.sessions.get(&it))
-            .map_or(0, |it| it.1);
-        // If a dead node was elected, the time before that belongs to the last failover.
-        let tenure_ms = at.entry.cluster_time.ms_since(tenure.granted_at);
-        let began = at.now - Duration::from_millis(ttl_ms.min(tenure_ms));
-        let failover = self.open.entry(key).or_insert_with(|| {
-            // All servers must make up the same id.
-            let made_up =
-                || TraceId(fastrand::Rng::with_seed(at.api.cluster.0 ^ at.entry.index.0).u128(1..));
-            Failover {
-                span: traces
-                    .root(
-                        Some(at.entry.trace)
-                            .filter(|it| it.0 > 0)
-                            .unwrap_or_else(made_up),
-                    )
-                    .seeded(key.0.0.rotate_left(32) ^ key.1.map_or(0, |it| it.0)),
-                cause,
-                node: tenure.node.iter().map(NodeName::as_str).collect(),
-                began,
-                groups: 0,
-                unled: 0,
-                led: Failovers::default(),
-            }
-        });
-        failover.began = failover.began.min(began);
-        (failover.groups, failover.unled) = (failover.groups + 1, failover.unled + 1);
-        let phase_began =
-            (traces.is_on() && failover.groups <= TRACED_GROUPS_MAX).then_some(at.now);
-        self.gaps.insert(
-            name.clone(),
-            Gap {
-                failover: key,
-                began,
-                phase_began,
-            },
-        );
+        let id = OutageId {
+            index: at.entry.index,
+            session: tenure.holder,
+        };
+        if !self.open.contains_key(&id) {
+            let trace = Some(at.entry.trace).filter(|trace| trace.0 > 0);
+            let trace = trace.unwrap_or_else(|| outages::made_up_trace(at.api, id.index));
+            let failover = Failover {
+                span: outages::root_span(at.api, trace, id),
+                node: tenure.node.clone(),
+                loss: self.loss_of(at, from, cause, tenure),
+                led_since_ms: at.now_ms,
+                tenures: Vec::new(),
+                open: 0,
+                abandoned: 0,
+                closed: Failovers::default(),
+                diagnosis: None,
+            };
+            self.open.insert(id, failover);
+            self.has_new = true;
+        }
+        let failover = self.open.get_mut(&id).expect("it was just added");
+        let led_at = tenure.activated_at.unwrap_or(tenure.granted_at);
+        let led_since_ms = (at.now_ms).saturating_sub(at.entry.cluster_time.ms_since(led_at));
+        failover.led_since_ms = failover.led_since_ms.min(led_since_ms);
+        failover.open += 1;
+        let is_named = failover.tenures.len() < Outage::TENURES_MAX;
+        if is_named {
+            failover.tenures.push((name.clone(), tenure.token));
+        }
+        let gap = Gap {
+            failover: id,
+            phase_began_ms: (is_named && at.api.calls.traces.is_on()).then_some(at.now_ms),
+        };
+        self.gaps.insert(name.clone(), gap);
     }
 
     fn advance_gap(&mut self, at: &Moment<'_>, [from, to]: [Phase; 2], tenure: &TenureOf) {
         let (name, traces) = (&tenure.key.group, &at.api.calls.traces);
         if traces.is_on()
-            && let Some(Gap {
-                failover,
-                phase_began: Some(began),
-                ..
-            }) = self.gaps.get_mut(name)
-            && let Some(failover) = self.open.get(failover)
+            && let Some(gap) = self.gaps.get_mut(name)
+            && let Some(began_ms) = &mut gap.phase_began_ms
+            && let Some(failover) = self.open.get(&gap.failover)
         {
-            let times = [std::mem::replace(began, at.now), at.now];
-            let mut attributes = vec![KeyValue::new("quorate.group", name.to_string())];
-            attributes.extend(
-                tenure
-                    .node
-                    .as_ref()
-                    .map(|it| KeyValue::new("quorate.node", it.to_string())),
-            );
+            let times = [std::mem::replace(began_ms, at.now_ms), at.now_ms].map(time_of);
+            let mut attributes = vec![
+                KeyValue::new("quorate.group", name.to_string()),
+                KeyValue::new("quorate.token", tenure.token.0.cast_signed()),
+            ];
+            let node = tenure.node.iter();
+            attributes.extend(node.map(|node| KeyValue::new("quorate.node", node.to_string())));
             if leads(at.api) {
                 traces.send(
                     traces
@@ -362,46 +324,71 @@ impl Tracker {
             }
         }
         if to.is_believed() {
-            self.close_gap(at, name);
+            self.close_gap(at.now_ms, name);
         }
     }
 
-    fn close_gap(&mut self, at: &Moment<'_>, name: &GroupName) {
-        if let Some(Gap {
-            failover: key,
-            began,
-            ..
-        }) = self.gaps.remove(name)
-            && let Some(failover) = self.open.get_mut(&key)
+    fn close_gap(&mut self, now_ms: u64, name: &GroupName) {
+        if let Some(gap) = self.gaps.remove(name)
+            && let Some(failover) = self.open.get_mut(&gap.failover)
         {
-            failover.unled -= 1;
-            failover.count(1, ms_between(began, at.now));
-            // The entry that begins a failover may still add groups to it.
-            if failover.unled == 0
-                && key.0 < at.entry.index
-                && let Some(done) = self.open.remove(&key)
-            {
-                done.finish(at.api, at.now);
+            failover.close(1, now_ms);
+            self.has_new |= failover.open == 0;
+        }
+    }
+
+    /// Diagnoses the failovers whose evidence has had its time, and passes on those that are over.
+    fn advance(&mut self, api: &ApiState) {
+        let now_ms = clock::wall().0;
+        self.has_new = false;
+        for (id, failover) in self.open.iter_mut().filter(|it| it.1.diagnosis.is_none()) {
+            // Also after a step of the clock.
+            match failover.loss.at_ms.abs_diff(now_ms) >= EVIDENCE_MS {
+                true => failover.diagnose(api, *id),
+                false => self.has_new = true,
             }
         }
+        let over = (self.open).extract_if(.., |_, it| it.open == 0 && it.diagnosis.is_some());
+        over.for_each(|(id, failover)| failover.finish(api, id));
     }
 
     fn sweep(&mut self, api: &ApiState) {
-        let (now, before) = (SystemTime::now(), self.open.len());
-        let overdue = self.open.extract_if(.., |_, it| it.began + OPEN_MAX < now);
-        overdue.for_each(|(_, it)| it.finish(api, now));
-        if self.open.len() < before {
-            self.gaps
-                .retain(|_, it| self.open.contains_key(&it.failover));
-        }
+        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
+        self.gaps.retain(|name, gap| {
+            let failover = self.open.get_mut(&gap.failover).expect("it has this gap");
+            let is_abandoned = failover.loss.at_ms + ABANDONED_MS < now_ms
+                && (version.state.group(name)).is_none_or(|group| group.contenders.is_empty());
+            if is_abandoned {
+                failover.close(1, now_ms);
+                failover.abandoned += 1;
+            }
+            !is_abandoned
+        });
         self.gaps.shrink_to(2 * self.gaps.len());
-        // The end of a stream is only needed until its session's end has been seen here.
-        let recent_ms = ms_between(SystemTime::UNIX_EPOCH + SWEEP_INTERVAL, now);
-        let events = &mut *lock(&api.history.events);
-        for ends in [&mut events.connected, &mut events.closed] {
-            ends.retain(|id, at_ms| *at_ms >= recent_ms || self.sessions.contains_key(id));
-            ends.shrink_to(2 * ends.len());
-        }
+        self.advance(api);
+        let is_live = |id: &SessionId| version.state.session(*id).is_some();
+        api.history
+            .forget_streams(now_ms - SWEEP_INTERVAL.as_millis() as u64, is_live);
+        timelines::forget_old_troubles(&api.history, now_ms);
+    }
+}
+
+fn follow_batch(api: &Arc<ApiState>, entries: &[AppliedEntry]) {
+    let (version, now_ms) = (api.publisher.version(), clock::wall().0);
+    let (mut tracker, current) = (lock(&api.history.tracker), version.cluster_time_now());
+    for entry in entries {
+        // A server that catches up applies old entries in quick succession.
+        let age_ms = if leads(api) {
+            0
+        } else {
+            current.ms_since(entry.cluster_time)
+        };
+        tracker.on_entry(&Moment {
+            api,
+            state: &version.state,
+            entry,
+            now_ms: now_ms.saturating_sub(age_ms),
+        });
     }
 }
 
@@ -410,42 +397,31 @@ pub(super) async fn follow_forever(api: Arc<ApiState>) {
     while api.contact.caught_up().await.is_err() {}
     let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
     loop {
-        let ((version, mut place), mut tracker) = (api.publisher.subscribe(), Tracker::default());
-        for node in version.state.sessions().nodes() {
-            tracker.note_node(&version.state, &node.spec.name);
-        }
-        *lock(&api.history.tracker) = tracker;
+        let (version, mut place) = api.publisher.subscribe();
+        *lock(&api.history.tracker) = Tracker {
+            sessions: NodeSessions::of(&version.state),
+            ..Tracker::default()
+        };
         drop(version);
+        let mut advance_at = Instant::now();
         loop {
-            let batch = tokio::select! {
-                batch = api.publisher.next(&mut place) => batch,
-                _ = sweeps.tick() => {
-                    lock(&api.history.tracker).sweep(&api);
-                    continue;
+            let has_new = lock(&api.history.tracker).has_new;
+            tokio::select! {
+                // A lagging server must see all that has happened before it diagnoses.
+                biased;
+                batch = api.publisher.next(&mut place) => match batch {
+                    Some(batch) if batch.is_large() => {
+                        tokio::task::block_in_place(|| follow_batch(&api, &batch.applied));
+                    }
+                    Some(batch) => follow_batch(&api, &batch.applied),
+                    // After a snapshot, the open failovers are not known.
+                    None => break,
+                },
+                () = sleep_until(advance_at), if has_new => {
+                    lock(&api.history.tracker).advance(&api);
+                    advance_at = Instant::now() + DIAGNOSIS_INTERVAL;
                 }
-            };
-            // After a snapshot, the open failovers are not known.
-            let Some(batch) = batch else { break };
-            let follow = || {
-                let (version, now) = (api.publisher.version(), SystemTime::now());
-                let mut tracker = lock(&api.history.tracker);
-                let current = version.cluster_time_now();
-                for entry in &batch.applied {
-                    // A server that catches up applies old entries in quick succession.
-                    let age = Duration::from_millis(current.ms_since(entry.cluster_time));
-                    let now = if leads(&api) { now } else { now - age };
-                    tracker.on_entry(&Moment {
-                        api: &api,
-                        state: &version.state,
-                        entry,
-                        now,
-                    });
-                }
-            };
-            if batch.is_large() {
-                tokio::task::block_in_place(follow);
-            } else {
-                follow();
+                _ = sweeps.tick() => lock(&api.history.tracker).sweep(&api),
             }
             tokio::task::consume_budget().await;
         }

@@ -1,15 +1,21 @@
 //! The history as servers store and send it (docs/reference/http-api.md#history).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_types::{Action, Cause, NodeName, Principal, ReplicaId, SessionId};
+use quorate_types::{
+    Action, Cause, NodeName, Outage, OutageCause, Principal, ReplicaId, SessionId,
+};
 use quorate_wire::api::{ApiError, QuorumShape};
 use serde::{Deserialize, Serialize};
 
-use super::{HOUR_MS, lock};
+use super::{HOUR_MS, Happening, lock};
 use crate::api::ApiState;
 use crate::config::AutoCompaction;
+
+/// The most outages in a report.
+const OUTAGES_MAX: usize = 100;
 
 /// What one server has seen. Times are Unix milliseconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -21,6 +27,8 @@ pub struct Report {
     pub id: ReplicaId,
     /// What outlasts a restart.
     pub events: Events,
+    /// The last outages, the oldest first.
+    pub outages: Vec<Outage>,
     /// Sizes since the server's start, the older the fewer, and the current ones.
     pub samples: Vec<Sample>,
     /// The key space's quota.
@@ -65,6 +73,10 @@ pub struct Events {
     /// The last keep-alives of nodes that came after three quarters of the TTL; one for each
     /// incident.
     pub late_keep_alives: VecDeque<LateKeepAlive>,
+    /// What has happened to nodes.
+    pub nodes: VecDeque<Happening>,
+    /// What has happened to servers.
+    pub servers: VecDeque<Happening>,
     pub(super) dates: super::dates::Dates,
     /// Sessions that were silent on an open stream before their expiry was noted, and when.
     #[serde(skip)]
@@ -84,8 +96,12 @@ pub struct Hour {
     pub at_ms: u64,
     /// How long the server ran in it.
     pub observed_s: u64,
-    /// The groups that got a new leader, by why they had lost the last.
+    /// The groups that lost their leader unplanned, by how its tenure ended.
     pub failovers: BTreeMap<Cause, Failovers>,
+    /// The outages, by their real cause.
+    pub outages: Vec<OutageSum>,
+    /// The groups whose leader left on purpose.
+    pub handovers: Failovers,
     /// The keep-alives of this server's streams, by TTL.
     pub keep_alives: BTreeMap<u64, KeepAlives>,
     /// The server's longest pause while it led, or the longest delay of a quorum's answer.
@@ -93,8 +109,51 @@ pub struct Hour {
 }
 
 impl Hour {
-    pub(super) fn add_failovers(&mut self, cause: Cause, failovers: Failovers) {
-        self.failovers.entry(cause).or_default().add(failovers);
+    pub(super) fn add_outage(&mut self, outage: &Outage) {
+        let groups = Failovers {
+            count: outage.groups,
+            leaderless_ms: outage.leaderless_ms,
+            leaderless_ms_max: outage.leaderless_ms_max,
+        };
+        if let Some(ending) = outage.ending {
+            self.failovers.entry(ending).or_default().add(groups);
+        }
+        let sum = OutageSum {
+            cause: outage.cause,
+            ending: outage.ending,
+            outages: 1,
+            longest_ms: outage.length_ms(),
+            groups,
+        };
+        sum.add_to(&mut self.outages);
+    }
+}
+
+/// Outages with the same cause and ending.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct OutageSum {
+    /// What happened.
+    pub cause: OutageCause,
+    /// How the tenures ended, if they did.
+    pub ending: Option<Cause>,
+    /// How many.
+    pub outages: u64,
+    /// The longest time without service.
+    pub longest_ms: u64,
+    /// The groups that had no leader.
+    pub groups: Failovers,
+}
+
+impl OutageSum {
+    /// Adds these to the sum of their kind.
+    pub fn add_to(self, sums: &mut Vec<Self>) {
+        let is_alike = |sum: &&mut Self| (sum.cause, sum.ending) == (self.cause, self.ending);
+        let Some(sum) = sums.iter_mut().find(is_alike) else {
+            return sums.push(self);
+        };
+        sum.outages += self.outages;
+        sum.longest_ms = sum.longest_ms.max(self.longest_ms);
+        sum.groups.add(self.groups);
     }
 }
 
@@ -103,13 +162,21 @@ impl Hour {
 pub struct Failovers {
     /// How many.
     pub count: u64,
-    /// The sum of their times without a leader. That of an expiry includes the TTL.
+    /// The sum of their times without a leader.
     pub leaderless_ms: u64,
     /// The longest.
     pub leaderless_ms_max: u64,
 }
 
 impl Failovers {
+    pub(super) fn of(count: u64, ms: u64) -> Self {
+        Self {
+            count,
+            leaderless_ms: count * ms,
+            leaderless_ms_max: if count == 0 { 0 } else { ms },
+        }
+    }
+
     /// Adds others.
     pub fn add(&mut self, other: Self) {
         self.count += other.count;
@@ -158,14 +225,6 @@ pub struct Expiry {
     pub has_agent: bool,
 }
 
-impl Expiry {
-    /// Whether its groups had to wait for the TTL.
-    #[must_use]
-    pub fn has_waited(&self) -> bool {
-        self.was_connected || self.was_failing || !self.was_unhealthy
-    }
-}
-
 /// A keep-alive that came just in time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LateKeepAlive {
@@ -204,11 +263,16 @@ pub struct Sample {
 
 pub(super) type Buckets = Vec<(u64, u64)>;
 
-/// The buckets of the histogram of syncs. The metrics library gives them only as text.
 pub(super) fn sync_buckets(metrics: &str) -> Buckets {
+    buckets_of(metrics, "quorate_log_sync_seconds")
+}
+
+/// The buckets of a histogram. The metrics library gives them only as text.
+pub(super) fn buckets_of(metrics: &str, histogram: &str) -> Buckets {
     let bucket = |line: &str| {
         let (seconds, count) = line
-            .strip_prefix("quorate_log_sync_seconds_bucket{le=\"")?
+            .strip_prefix(histogram)?
+            .strip_prefix("_bucket{le=\"")?
             .split_once("\"} ")?;
         let us = (seconds.parse::<f64>().ok()? * 1e6).round().min(1e15);
         Some((us as u64, count.parse().ok()?))
@@ -228,10 +292,17 @@ impl ApiState {
             Action::View,
             Some(""),
         )?;
+        let version = self.publisher.version();
+        let unfinished = self.history.unfinished_outages(&version.state);
         let mut events = lock(&self.history.events).clone();
-        for (cause, open) in lock(&self.history.tracker).unfinished() {
-            events.this_hour().add_failovers(cause, open);
-        }
+        (unfinished.iter()).for_each(|outage| events.this_hour().add_outage(outage));
+        let recorded = self.history.recorded_outages(&version.state).into_iter();
+        let mut outages = Vec::from_iter(recorded.map(Arc::unwrap_or_clone).chain(unfinished));
+        outages.retain(|it| it.began_ms.0.saturating_add(it.length_ms()) >= since_ms);
+        outages.sort_by_key(|outage| outage.began_ms);
+        outages.drain(..outages.len().saturating_sub(OUTAGES_MAX));
+        // The pages of nodes and servers have these.
+        (events.nodes, events.servers) = Default::default();
         events
             .hours
             .retain(|it| it.at_ms.saturating_add(HOUR_MS) > since_ms);
@@ -245,6 +316,7 @@ impl ApiState {
             server: self.name.clone(),
             id: self.own,
             events,
+            outages,
             samples,
             quota_bytes: self.history.quota_bytes,
             compacts: self.history.compaction != AutoCompaction::Off,

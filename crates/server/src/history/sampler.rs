@@ -38,12 +38,16 @@ pub(super) fn sample(api: &ApiState) -> Sample {
 
 pub(super) async fn sample_forever(api: Arc<ApiState>) {
     let mut saving: Option<JoinHandle<()>> = None;
+    let mut servers = super::timelines::ServerWatch::default();
+    api.history.note_calls(&api.metrics, clock::wall().0);
     for second in 1..u64::MAX {
         sleep(Duration::from_secs(1)).await;
         lock(&api.history.events).this_hour().observed_s += 1;
+        api.history.note_calls(&api.metrics, clock::wall().0);
         if let Some(status) = api.calls.status().await {
-            let has_warning = status.leader.is_none()
-                || !crate::api::warnings::for_console(&api, &status).is_empty();
+            let warnings = crate::api::warnings::for_console(&api, &status);
+            servers.look(&api, &status, &warnings);
+            let has_warning = status.leader.is_none() || !warnings.is_empty();
             api.peers
                 .own_trouble
                 .set(status.disk_stalled.is_some(), has_warning);
@@ -67,11 +71,15 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
                 super::report::sync_buckets(&api.metrics.render()),
             );
             push_bounded(&mut lock(&api.history.syncs), syncs, SYNC_MINUTES + 1);
+        }
+        // The first save makes the file that keeps the time of the last quorum.
+        let is_first = saving.is_none() && api.contact.has_caught_up();
+        if (is_first || second.is_multiple_of(SAVE_INTERVAL_S))
             // Not awaited, since this loop tells the others of a stalled disk.
-            if saving.as_ref().is_none_or(JoinHandle::is_finished) {
-                let history = Arc::clone(&api.history);
-                saving = Some(spawn_blocking(move || history.save()));
-            }
+            && saving.as_ref().is_none_or(JoinHandle::is_finished)
+        {
+            let history = Arc::clone(&api.history);
+            saving = Some(spawn_blocking(move || history.save()));
         }
     }
 }

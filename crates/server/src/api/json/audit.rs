@@ -99,6 +99,7 @@ impl Ask {
         let kept = reader.first_kept(self.api.record.expired_before(state));
         let mut page = json!(self.search(&reader, kept, before)?);
         (page["is_on"], page["first_kept"]) = (json!(state.record().is_recorded()), json!(kept));
+        page["commands"] = json!(self.audit_commands());
         Ok(page)
     }
 }

@@ -1,13 +1,16 @@
-//! Groups and nodes.
+//! Groups, and the leaders of one.
 
-use quorate_coord::Group;
-use quorate_types::{Action, GroupName};
+use quorate_coord::{Group, PastTenure};
+use quorate_types::{Action, GroupName, Outage, Phase};
 use serde_json::{Value, json};
 
+use super::outages::Seen;
 use super::{Answer, Ask, parse};
 use crate::api::{convert, explain, no_group};
 
 const CONTENDERS_MAX: usize = 200;
+/// How far the date of a change may be from that of its outage.
+const DATING_MS: u64 = 1_000;
 
 /// Interrupts a search about every 0.1 ms. Otherwise the kernel lets even a thread of low priority
 /// finish its time slice, while keep-alives wait.
@@ -21,7 +24,21 @@ fn with_pauses<T>(groups: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     })
 }
 
-fn row(group: &Group) -> Value {
+/// Whether an outage explains the end of a tenure at this time.
+fn has_ended(outage: &Outage, past: &PastTenure, ended_ms: u64) -> bool {
+    let until_ms = outage.began_ms.0 + outage.length_ms().max(outage.servers_down_ms);
+    match &outage.node {
+        Some(node) => {
+            outage.id.session == past.holder
+                && past.node.as_ref() == Some(node)
+                && outage.ending.is_some()
+                && (outage.began_ms.0..=until_ms + 2 * DATING_MS).contains(&(ended_ms + DATING_MS))
+        }
+        None => outage.ending == Some(past.cause) && ended_ms.abs_diff(until_ms) <= 2 * DATING_MS,
+    }
+}
+
+pub(super) fn row(group: &Group) -> Value {
     let state = convert::group_state(group);
     json!({
         "name": state.name,
@@ -86,15 +103,20 @@ impl Ask {
         why.contenders.truncate(CONTENDERS_MAX);
         let now_ms = crate::clock::wall().0;
         let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
+        let outages = self.all_outages();
         let past = group.history.iter().filter_map(|it| {
-            let (began, cause) = (it.activated_at?, it.revoked_for.unwrap_or(it.cause));
-            let ended_ms = date(it.ended_at);
-            let silent_ms = self.api.history.silence_ms(it.node.as_ref(), ended_ms);
-            let ended_ms = ended_ms.saturating_sub(silent_ms).max(date(began));
+            let (began_ms, cause) = (date(it.activated_at?), it.revoked_for.unwrap_or(it.cause));
+            let seen = (outages.iter()).find(|seen| has_ended(&seen.outage, it, date(it.ended_at)));
+            // The leader had stopped before the servers knew.
+            let stopped_ms = seen.map(|seen| {
+                let outage = &seen.outage;
+                outage.began_ms.0 + outage.servers_down_ms.saturating_sub(outage.length_ms())
+            });
+            let ended_ms = date(it.ended_at).min(stopped_ms.unwrap_or(u64::MAX));
             Some(json!({
                 "node": it.node, "tenure": it.number, "token": it.token,
-                "began_ms": date(began), "ended_ms": ended_ms, "cause": cause,
-                "was_waited_out": it.revoked_for.is_some(),
+                "began_ms": began_ms, "ended_ms": ended_ms.max(began_ms), "cause": cause,
+                "was_waited_out": it.revoked_for.is_some(), "outage": seen.map(Seen::row),
             }))
         });
         let current = group.tenure.as_ref().and_then(|it| {
@@ -104,29 +126,16 @@ impl Ask {
             }))
         });
         let leaders = Vec::from_iter(past.chain(current));
-        Ok(json!({ "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms }))
-    }
-
-    pub(super) fn nodes(&self) -> Value {
-        let (state, query) = (&self.version.state, &self.query);
-        let found = state.sessions().nodes().filter(|it| {
-            let has_label = || {
-                it.spec
-                    .labels
-                    .iter()
-                    .any(|(key, value)| format!("{key}={value}").contains(&query.q))
-            };
-            *it.spec.name.as_str() > *query.after
-                && (it.spec.name.as_str().contains(&query.q) || has_label())
-        });
-        self.page(found.map(|it| {
-            let view = convert::node_view(state, it);
-            let row = json!({
-                "name": view.spec.name, "labels": view.spec.labels, "admission": view.admission,
-                "is_live": view.session.is_some() && !view.revoked,
-                "ttl_ms": view.ttl_ms, "tenures": view.tenures,
-            });
-            (&it.spec.name, row)
+        let commands = [
+            self.can_hand_over(&name).then_some("group transfer"),
+            // Without `--yes` it only looks.
+            (group.phase == Phase::Polling).then_some("accept-loss"),
+        ];
+        let is_named = |outage: &Outage| outage.tenures.iter().any(|(group, _)| *group == name);
+        Ok(json!({
+            "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms,
+            "outages": self.last_outages(is_named),
+            "commands": Vec::from_iter(commands.into_iter().flatten()),
         }))
     }
 }

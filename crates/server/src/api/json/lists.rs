@@ -7,6 +7,7 @@ use quorate_types::{GroupName, OperationNumber, ReplicaStatus};
 use quorate_wire::api::{ApiError, ApiErrorKind, ListChanges, ListDivergences, ListOperations};
 use serde_json::{Value, json};
 
+use super::commands::Commands;
 use super::{Answer, Ask, LOCAL};
 use crate::api::shards;
 
@@ -83,6 +84,7 @@ impl Ask {
             });
         let mut page = self.page(views);
         page["hosts"] = hosts.collect();
+        page["commands"] = json!(self.set_commands(&set));
         Ok(page)
     }
 
@@ -91,10 +93,23 @@ impl Ask {
         let firsts = self.later_shards(|it| it.slots.from == 0);
         self.page(firsts.filter_map(|(name, shard)| {
             let reported = self.api.lags.of(name);
-            let is_database = reported.is_some() || state.group(name)?.spec.prefer.iter().any(|it| it.0 == DATABASE_LABEL);
+            let is_database = reported.is_some()
+                || state
+                    .group(name)?
+                    .spec
+                    .prefer
+                    .iter()
+                    .any(|it| it.0 == DATABASE_LABEL);
             let replicas = shards::view(state, name, shard).replicas;
-            let row = json!({ "set": shard.set, "shard": name, "replicas": replicas, "reported": reported });
-            (is_database && shards::may_view_set(state, &self.caller, &shard.set)).then_some((name, row))
+            (is_database && shards::may_view_set(state, &self.caller, &shard.set)).then(|| {
+                let is_paused = state.group(name).is_some_and(super::overview::is_paused);
+                let switch = (!is_paused && self.can_hand_over(name)).then_some("redis switch");
+                let row = json!({
+                    "set": shard.set, "shard": name, "replicas": replicas, "reported": reported,
+                    "commands": Vec::from_iter(["redis status"].into_iter().chain(switch)),
+                });
+                (name, row)
+            })
         }))
     }
 
@@ -103,16 +118,16 @@ impl Ask {
         &self,
         mut items: Vec<T>,
         number: impl Fn(&T) -> u64,
+        commands: impl Fn(&T) -> Commands,
     ) -> Answer {
         let before = self.after_number()?.unwrap_or(u64::MAX);
         items.sort_by_key(&number);
-        Ok(self.page(
-            items
-                .iter()
-                .rev()
-                .map(|it| (number(it), it))
-                .filter(|it| it.0 < before),
-        ))
+        let earlier = items.iter().rev().filter(|item| number(item) < before);
+        Ok(self.page(earlier.map(|item| {
+            let mut row = json!(item);
+            row["commands"] = json!(commands(item));
+            (number(item), row)
+        })))
     }
 
     pub(super) async fn operations(&self) -> Answer {
@@ -121,7 +136,7 @@ impl Ask {
             number: None,
         };
         let list = self.api.describe_operations(&self.caller, request).await?;
-        self.newest_first(list.operations, |it| it.view.number.0)
+        self.newest_first(list.operations, |it| it.view.number.0, |_| Commands::new())
     }
 
     pub(super) async fn operation(&self) -> Answer {
@@ -146,6 +161,7 @@ impl Ask {
         let steps = (0..).zip(std::mem::take(&mut operation.each));
         let mut page = self.page(steps.filter(|it| Some(it.0) > after));
         page["operation"] = json!(operation);
+        page["commands"] = json!(self.operation_commands(number));
         Ok(page)
     }
 
@@ -154,7 +170,11 @@ impl Ask {
             .api
             .list_changes(&self.caller, ListChanges(LOCAL))
             .await?;
-        self.newest_first(list.waiting, |it| it.number.0)
+        self.newest_first(
+            list.waiting,
+            |it| it.number.0,
+            |it| self.approval_commands(it.number),
+        )
     }
 
     pub(super) async fn divergences(&self) -> Answer {
@@ -164,6 +184,10 @@ impl Ask {
             .await?;
         list.divergences
             .retain(|it| !self.query.troubled || it.tail.state.is_open());
-        self.newest_first(list.divergences, |it| it.id)
+        self.newest_first(
+            list.divergences,
+            |it| it.id,
+            |it| self.divergence_commands(it),
+        )
     }
 }

@@ -1,17 +1,12 @@
 //! Is anything wrong? The counts cover only what the caller may see.
 
-use std::collections::BTreeSet;
-use std::time::Instant;
-
-use futures_util::future::join_all;
 use quorate_replica::Status;
 use quorate_types::{Phase, ReplicaId};
-use quorate_wire::api::{ServerMember, Warning};
+use quorate_wire::api::Warning;
 use serde_json::{Value, json};
 
 use super::{Answer, Ask};
-use crate::api::links::SILENCE_MAX;
-use crate::api::{members, overload, shards, warnings};
+use crate::api::{overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
 
 /// As in the alert `QuorateKeySpaceFills`.
@@ -19,52 +14,17 @@ const QUOTA_PERCENT_MAX: u64 = 80;
 /// `quorate redis pause` puts this among the preferred labels of a set's group.
 const PAUSED_LABEL: &str = "quorate/paused";
 
-impl Ask {
-    /// A leader hears all members anyway. Any other server asks them.
-    async fn is_up(&self, status: &Status, id: ReplicaId) -> bool {
-        if id == status.id || Some(id) == status.leader {
-            return true;
-        }
-        match (
-            status.progress.iter().find(|it| it.id == id),
-            self.api.peers.path(id),
-        ) {
-            (Some(peer), _) => crate::clock::now().since(peer.heard_at) < SILENCE_MAX,
-            (None, Some(path)) => path.answers().await,
-            (None, None) => false,
-        }
-    }
+pub(super) fn is_paused(group: &quorate_coord::Group) -> bool {
+    group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
+}
 
-    /// The servers, and their quorum.
-    async fn backbone(&self, status: &Status) -> (Value, Value) {
-        let configuration = self.api.membership.borrow().configuration.clone();
-        let members = members::members_of(&configuration);
-        let asked = members
-            .iter()
-            .map(async |it| self.is_up(status, it.id).await.then_some(it.id));
-        let up: BTreeSet<_> = join_all(asked).await.into_iter().flatten().collect();
-        let round_trips = self.api.peers.round_trips(Instant::now());
-        let servers = members.iter().map(|it| {
-            let role = match it {
-                _ if Some(it.id) == status.leader => "leader",
-                ServerMember { voter: false, .. } => "learner",
-                ServerMember { witness: true, .. } => "witness",
-                _ => "follower",
-            };
-            let round_trip = round_trips.iter().find(|(to, _)| to.0 == it.id.0);
-            json!({
-                "id": it.id, "name": it.name, "address": it.client_address, "region": it.region,
-                "role": role, "is_up": up.contains(&it.id), "is_drained": it.drained,
-                "round_trip_us": round_trip.map(|(_, it)| it.typical.as_micros() as u64),
-            })
-        });
-        let is_stuck = self.are_commits_stalled(status);
-        let quorum = json!({
+impl Ask {
+    fn quorum(&self, status: &Status) -> Value {
+        json!({
             "has_leader": status.leader.is_some(),
-            "can_commit": status.leader.is_some() && !is_stuck,
+            "can_commit": status.leader.is_some() && !self.are_commits_stalled(status),
             "term": status.term,
-        });
-        (servers.collect(), quorum)
+        })
     }
 
     /// How many groups there are, and how many of them have no leader.
@@ -129,20 +89,11 @@ impl Ask {
     /// For a caller who may not see all agents: the nodes that are down in its own groups.
     fn unhealthy_team_nodes(&self) -> Option<Warning> {
         let state = &self.version.state;
-        let is_visible = |node| {
-            let session = state.node(node).and_then(|it| it.session);
-            session.is_some_and(|it| {
-                state
-                    .groups()
-                    .contended_by(it)
-                    .any(|it| self.allow(it.key.name.as_str()).is_ok())
-            })
-        };
         let down = state
             .agents()
             .known()
             .map(|it| it.0)
-            .filter(|it| state.nodes().outage_of(it).is_some() && is_visible(it));
+            .filter(|it| state.nodes().outage_of(it).is_some() && self.may_inspect(it));
         let names = Vec::from_iter(down.take(10).map(|it| it.as_str()));
         let message = format!(
             "these nodes are unhealthy, or lack their agent: {}",
@@ -154,8 +105,7 @@ impl Ask {
     fn paused_databases(&self) -> impl Iterator<Item = Warning> {
         let state = &self.version.state;
         let paused = warnings::first_shards(state).filter(|(set, group)| {
-            group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
-                && shards::may_view_set(state, &self.caller, set)
+            is_paused(group) && shards::may_view_set(state, &self.caller, set)
         });
         paused.take(10).map(|(set, _)| {
             let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");
@@ -207,8 +157,7 @@ impl Ask {
     pub(super) async fn overview(&self) -> Answer {
         let (state, now) = (&self.version.state, self.version.cluster_time_now());
         let status = self.api.replica_status().await?;
-        let ((servers, quorum), (groups, leaderless)) =
-            (self.backbone(&status).await, self.group_counts());
+        let (groups, leaderless) = self.group_counts();
         let sets = state
             .shard_reader()
             .shard_health(now)
@@ -226,8 +175,8 @@ impl Ask {
             it.tail.state.is_open() && self.allow(it.tail.shard.name.as_str()).is_ok()
         });
         Ok(json!({
-            "servers": servers,
-            "quorum": quorum,
+            "servers": self.server_rows(&status).await,
+            "quorum": self.quorum(&status),
             "version": crate::VERSION,
             "feature_level": state.feature_level(),
             "mode": state.overload().mode(),
@@ -241,6 +190,9 @@ impl Ask {
             "operations_paused": operations.map(|it| it.paused),
             "approvals_waiting": waiting.count(),
             "divergences_open": open.count(),
+            "nodes_unhealthy": operations.map(|it| it.nodes_unhealthy + it.agents_missing),
+            "outages": self.last_outages(|_| true),
+            "last_hour": self.last_hour(),
         }))
     }
 }

@@ -1,0 +1,78 @@
+//! Outages, and the graphs of the last hour.
+
+use std::sync::Arc;
+
+use quorate_types::Outage;
+use serde_json::{Value, json};
+
+use super::{Answer, Ask};
+
+/// The most outages on the page of something else.
+const SHOWN_MAX: usize = 10;
+
+/// An outage as the caller may see it.
+pub(super) struct Seen {
+    pub(super) outage: Arc<Outage>,
+    /// Whether it is still being measured.
+    is_open: bool,
+}
+
+impl Seen {
+    pub(super) fn row(&self) -> Value {
+        let mut row = json!(self.outage);
+        row["what"] = json!(quorate_text::describe_outage(&self.outage));
+        row["length_ms"] = json!(self.outage.length_ms());
+        row["is_ongoing"] = json!(self.is_open && self.outage.groups_unled > 0);
+        row
+    }
+}
+
+impl Ask {
+    /// A team sees the outages that name one of its groups, and no other group's name in them.
+    fn visible(&self, outage: Arc<Outage>) -> Option<Arc<Outage>> {
+        if self.allow("").is_ok() {
+            return Some(outage);
+        }
+        let mut own = Arc::unwrap_or_clone(outage);
+        (own.tenures).retain(|(group, _)| self.allow(group.as_str()).is_ok());
+        (!own.tenures.is_empty() || own.node.is_none()).then(|| own.into())
+    }
+
+    /// The newest first.
+    pub(super) fn all_outages(&self) -> Vec<Seen> {
+        let (history, state) = (&self.api.history, &self.version.state);
+        let recorded = (history.recorded_outages(state).into_iter()).map(|it| (it, false));
+        let open = (history.unfinished_outages(state).into_iter()).map(|it| (it.into(), true));
+        let seen = recorded.chain(open).filter_map(|(outage, is_open)| {
+            let outage = self.visible(outage)?;
+            Some(Seen { outage, is_open })
+        });
+        let mut all = Vec::from_iter(seen);
+        all.sort_by_key(|seen| std::cmp::Reverse(seen.outage.began_ms));
+        all
+    }
+
+    pub(super) fn last_outages(&self, is_wanted: impl Fn(&Outage) -> bool) -> Vec<Value> {
+        let all = self.all_outages();
+        let wanted = all.iter().filter(|seen| is_wanted(&seen.outage));
+        wanted.take(SHOWN_MAX).map(Seen::row).collect()
+    }
+
+    pub(super) fn last_hour(&self) -> Value {
+        let outages = self.all_outages().into_iter().map(|seen| seen.outage);
+        let (api, now_ms) = (&self.api, crate::clock::wall().0);
+        json!(
+            api.history
+                .last_hour(&api.metrics, outages.collect(), now_ms)
+        )
+    }
+
+    pub(super) fn outages(&self) -> Answer {
+        let (all, after) = (self.all_outages(), self.after_number()?);
+        let rows = (0..).zip(&all).filter(|(place, _)| Some(*place) > after);
+        let rows = rows.map(|(place, seen)| (place, seen.row()));
+        let text = &self.query.q;
+        let is_wanted = |row: &Value| row["what"].as_str().is_some_and(|what| what.contains(text));
+        Ok(self.page(rows.filter(|(_, row)| is_wanted(row))))
+    }
+}

@@ -1,0 +1,236 @@
+//! Measures outages of the servers themselves (docs/internals/outages.md#outages-of-the-servers).
+//!
+//! Each server has a quorum confirm a read every second, and so knows its own gaps. The leader
+//! announces a gap, any server that had a quorum later corrects it, and the shortest one counts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_coord::{AuditCommand, Command, Group, State};
+use quorate_types::{Cause, ClusterTime, Outage, OutageCause, OutageId, WallTime};
+use tokio::time::sleep;
+
+use super::{History, lock, outages};
+use crate::api::ApiState;
+use crate::clock;
+use crate::context::CallContext;
+
+/// On average, a quorum is lost half an interval after its last confirmation.
+const HALF_INTERVAL_MS: u64 = 500;
+/// A shorter gap may be an election, and the timing of the confirmations.
+const GAP_MS_MIN: u64 = 1_500;
+/// How long other servers get to catch up before an announcement, and then to correct it.
+const CATCH_UP_TIME: Duration = Duration::from_millis(500);
+const CORRECTION_TIME: Duration = Duration::from_millis(1_500);
+/// A correction must be shorter by this much, which ends the exchange.
+const CORRECTION_MS_MIN: u64 = 1_000;
+/// For so long after a gap, nodes reconnect and give up the tenures that it has interrupted.
+const AFTERMATH_MS: u64 = 5_000;
+/// Nodes try to reconnect at least twice a second.
+const RECONNECT_MS: u64 = 250;
+
+/// This server's contact with a quorum. Times are Unix milliseconds.
+#[derive(Default)]
+pub(super) struct Gaps {
+    /// Outlasts a restart as the modification time of the history's file.
+    pub(super) confirmed_ms: Option<u64>,
+    /// The last gap's end and length.
+    last: Option<(u64, u64)>,
+    /// The shortest gap that was announced since the last one ended here.
+    shortest_ms: Option<u64>,
+}
+
+impl Gaps {
+    pub(super) fn since(confirmed_ms: Option<u64>) -> Self {
+        Self {
+            confirmed_ms,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the length of the gap that this confirmation ends, if any.
+    fn confirm(&mut self, now_ms: u64) -> Option<u64> {
+        let before_ms = self.confirmed_ms.replace(now_ms)?;
+        let gap_ms = now_ms.saturating_sub(before_ms + HALF_INTERVAL_MS);
+        (gap_ms >= GAP_MS_MIN).then(|| {
+            (self.last, self.shortest_ms) = (Some((now_ms, gap_ms)), None);
+            gap_ms
+        })
+    }
+
+    /// The length of the gap that has ended around this time.
+    pub(super) fn ended_near(&self, at_ms: u64) -> Option<u64> {
+        let (end_ms, gap_ms) = self.last?;
+        (end_ms.abs_diff(at_ms) <= AFTERMATH_MS).then_some(gap_ms)
+    }
+
+    /// Takes note of an announcement, and returns this server's correction of it.
+    fn correct(&mut self, announced_ms: u64, now_ms: u64) -> Option<u64> {
+        let shortest_ms = self
+            .shortest_ms
+            .map_or(announced_ms, |ms| ms.min(announced_ms));
+        self.shortest_ms = Some(shortest_ms);
+        let ongoing_ms = now_ms.saturating_sub(self.confirmed_ms? + HALF_INTERVAL_MS);
+        let own_ms = self.ended_near(now_ms).unwrap_or(0).max(ongoing_ms);
+        (own_ms + CORRECTION_MS_MIN <= announced_ms).then_some(own_ms)
+    }
+}
+
+async fn announce(api: &ApiState, after_ms: u64) {
+    let command = Command::Audit(AuditCommand::QuorumRegained { after_ms });
+    api.propose_own(&CallContext::NONE, command).await;
+}
+
+/// A quorum has confirmed a read, and this server has applied all entries before it.
+pub(crate) fn on_quorum_confirmed(api: &Arc<ApiState>) {
+    let now_ms = clock::wall().0;
+    let gap_ms = lock(&api.history.gaps).confirm(now_ms);
+    History::stamp_file(&api.history);
+    if let Some(length_ms) = gap_ms.filter(|_| outages::leads(api)) {
+        let state = &api.publisher.version().state;
+        let gap = Gap {
+            id: OutageId {
+                index: state.applied().0,
+                session: None,
+            },
+            end_ms: now_ms,
+            length_ms,
+            ended_at: state.cluster_time(),
+        };
+        tokio::spawn(settle(Arc::clone(api), gap));
+    }
+}
+
+pub(super) fn on_announcement(api: &Arc<ApiState>, announced_ms: u64) {
+    let correction = lock(&api.history.gaps).correct(announced_ms, clock::wall().0);
+    if let Some(own_ms) = correction {
+        let api = Arc::clone(api);
+        tokio::spawn(async move { announce(&api, own_ms).await });
+    }
+}
+
+/// A time without a quorum.
+#[derive(Clone, Copy)]
+struct Gap {
+    id: OutageId,
+    end_ms: u64,
+    length_ms: u64,
+    ended_at: ClusterTime,
+}
+
+async fn settle(api: Arc<ApiState>, mut gap: Gap) {
+    sleep(CATCH_UP_TIME).await;
+    announce(&api, gap.length_ms).await;
+    sleep(CORRECTION_TIME).await;
+    let shortest_ms = lock(&api.history.gaps).shortest_ms;
+    gap.length_ms = gap.length_ms.min(shortest_ms.unwrap_or(u64::MAX));
+    if gap.length_ms >= GAP_MS_MIN {
+        // It looks at every group.
+        tokio::task::spawn_blocking(move || {
+            let outage = gap.outage(&api);
+            lock(&api.history.queue).push_now(outage);
+            api.history.queued.notify_one();
+        });
+    }
+}
+
+/// A tenure that was led before a gap, and lapsed in it.
+struct Lapse {
+    token: quorate_types::FencingToken,
+    ending: Option<Cause>,
+    leaderless_ms: u64,
+}
+
+impl Gap {
+    fn outage(&self, api: &ApiState) -> Outage {
+        let version = api.publisher.version();
+        let mut outage = Outage {
+            id: self.id,
+            cause: OutageCause::ServersDown,
+            detail: String::new(),
+            node: None,
+            ending: None,
+            began_ms: WallTime(self.end_ms.saturating_sub(self.length_ms)),
+            servers_down_ms: self.length_ms,
+            groups: 0,
+            groups_unled: 0,
+            leaderless_ms: 0,
+            leaderless_ms_max: 0,
+            tenures: Vec::new(),
+            trace: outages::made_up_trace(api, self.id.index),
+        };
+        let since_ms = clock::wall().0.saturating_sub(self.end_ms);
+        for group in version.state.groups().iter() {
+            let Some(lapse) = self.lapse_of(&version.state, group, since_ms) else {
+                continue;
+            };
+            outage.groups += 1;
+            outage.groups_unled += u64::from(!group.phase.is_believed());
+            outage.leaderless_ms += lapse.leaderless_ms;
+            outage.leaderless_ms_max = outage.leaderless_ms_max.max(lapse.leaderless_ms);
+            outage.ending = outage.ending.or(lapse.ending);
+            if outage.tenures.len() < Outage::TENURES_MAX {
+                outage.tenures.push((group.key.name.clone(), lapse.token));
+            }
+        }
+        outage
+    }
+
+    /// `since_ms`: the time since the gap.
+    fn lapse_of(&self, state: &State, group: &Group, since_ms: u64) -> Option<Lapse> {
+        let was_led = |at: Option<ClusterTime>| at.is_some_and(|at| at <= self.ended_at);
+        let current = group.tenure.as_deref();
+        let past = (group.history.iter())
+            .find(|past| was_led(past.activated_at) && past.ended_at > self.ended_at);
+        // A lease lasts for 5/6 of the TTL on average. `contend` stops a quarter earlier, and then
+        // releases its tenure.
+        let (holder, token, served_percent, after_ms) = match past {
+            Some(past) => {
+                let led_at = current.and_then(|tenure| tenure.activated_at);
+                let after_ms = led_at.map(|at| at.ms_since(past.ended_at) + RECONNECT_MS);
+                (past.holder, past.token, 58, after_ms.unwrap_or(since_ms))
+            }
+            None => {
+                let tenure = current.filter(|tenure| was_led(tenure.activated_at))?;
+                (tenure.holder, tenure.token, 82, RECONNECT_MS)
+            }
+        };
+        let session = state.session(holder?)?;
+        // A managed database goes on without the servers.
+        if super::timelines::is_database(state, session.node.as_ref()?) {
+            return None;
+        }
+        let served_ms = session.ttl_ms * served_percent / 100;
+        Some(Lapse {
+            token,
+            ending: past.map(|past| past.cause),
+            leaderless_ms: (self.length_ms + after_ms).checked_sub(served_ms)?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_was_away_alone_is_corrected_by_the_others() {
+        let (mut away, mut other) = (Gaps::since(Some(0)), Gaps::since(Some(3_590_000)));
+        assert_eq!(away.confirm(3_600_000), Some(3_599_500));
+        assert_eq!(other.correct(3_599_500, 3_600_000), Some(9_500));
+        assert_eq!(other.confirm(3_600_100), Some(9_600));
+        assert_eq!(other.correct(3_599_500, 3_600_500), Some(9_600));
+        assert_eq!(away.correct(9_600, 3_600_600), None);
+        assert_eq!(other.correct(9_600, 3_600_600), None, "the exchange ends");
+        assert_eq!(away.shortest_ms, Some(9_600));
+    }
+
+    #[test]
+    fn a_first_start_and_an_election_are_no_gaps() {
+        let mut gaps = Gaps::default();
+        assert_eq!(gaps.correct(60_000, 50_000), None, "it knows nothing");
+        assert_eq!(gaps.confirm(50_000), None);
+        assert_eq!(gaps.confirm(51_400), None);
+        assert_eq!(gaps.correct(60_000, 51_500), Some(0));
+    }
+}
