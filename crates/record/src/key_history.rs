@@ -1,5 +1,5 @@
 //! All keys that a cluster's servers have had. Each server signs the list, so an auditor who trusts
-//! one key can verify the later and the earlier ones (docs/guides/audit.md#keys).
+//! one key can verify the later and the earlier ones (docs/reference/audit.md#signers).
 
 use std::collections::BTreeMap;
 

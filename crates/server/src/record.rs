@@ -1,5 +1,5 @@
 //! This server's copy of the audit log, beside the path of commits
-//! (docs/guides/audit.md#how-it-works).
+//! (docs/internals/audit.md).
 
 pub(crate) mod exchange;
 pub(crate) mod keeper;

@@ -1,5 +1,5 @@
 //! A waiting change is rightly unknown once its subject is another
-//! (docs/guides/access.md#approvals). `commands_take_effect` asks this.
+//! (docs/reference/access.md#approvals). `commands_take_effect` asks this.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! The cluster time that a client has seen. Each attempt of a call carries it, so a server can tell
-//! how long the attempt may have been on its way (docs/guides/overload.md#late-retries).
+//! how long the attempt may have been on its way (docs/reference/errors.md#late-retries).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

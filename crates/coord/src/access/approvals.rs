@@ -1,4 +1,4 @@
-//! Changes that wait until enough others approve (docs/guides/access.md#approvals).
+//! Changes that wait until enough others approve (docs/reference/access.md#approvals).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Owners of names (docs/guides/access.md#names-have-owners). Votes, shards and steps go to a node
-//! by its name, so while access control is on, only the first user of a name may use it again.
+//! Owners of names (docs/reference/access.md#names-have-owners). Votes, shards and steps go to a
+//! node by its name, so while access control is on, only the first user of a name may use it again.
 
 use imbl::{OrdMap, OrdSet};
 use quorate_record::Subject;

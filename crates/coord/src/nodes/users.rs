@@ -1,5 +1,5 @@
 //! The users of sessions, nodes and agents, and what their roles let those do. A role counts for as
-//! long as it is used, not only when a node asks (docs/guides/access.md#when-a-right-ends).
+//! long as it is used, not only when a node asks (docs/reference/access.md#when-a-right-ends).
 
 use quorate_types::{
     Action, GroupName, NodeName, OperationStep, Principal, SessionId, SessionKey, StepCondition,

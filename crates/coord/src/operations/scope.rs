@@ -1,5 +1,5 @@
 //! The groups that an operation may affect. They decide who may start, steer and see it
-//! (docs/guides/access.md#a-teams-nodes).
+//! (docs/reference/access.md#a-teams-nodes).
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! The approvals that a command needs, by what it would do (docs/guides/access.md#approvals).
+//! The approvals that a command needs, by what it would do (docs/reference/access.md#approvals).
 
 use quorate_types::{
     AccessRole, Action, ApprovalRule, GroupSpec, OperationPlan, SessionId, ShardOrder, ShardSpec,

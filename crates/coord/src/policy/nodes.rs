@@ -1,4 +1,4 @@
-//! Whose nodes a command concerns (docs/guides/access.md#a-teams-nodes).
+//! Whose nodes a command concerns (docs/reference/access.md#a-teams-nodes).
 
 use crate::command::Command;
 use crate::level::Rule;

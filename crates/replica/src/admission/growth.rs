@@ -1,4 +1,4 @@
-//! Which commands are refused while memory is short (docs/guides/memory.md).
+//! Which commands are refused while memory is short (docs/reference/overload.md).
 
 use quorate_coord::kv::{AuthChange, KvOp};
 use quorate_coord::tree::{TreeCommand, Write};

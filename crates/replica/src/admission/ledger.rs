@@ -1,4 +1,4 @@
-//! Decides what fits in a server's memory (docs/guides/memory.md).
+//! Decides what fits in a server's memory (docs/reference/overload.md).
 //!
 //! The server fills a [`Ledger`] with its readings, and asks [`Ledger::allows`] about a [`Use`].
 //! A new rule is a variant of `Use` and its row there.
@@ -84,7 +84,7 @@ pub enum Work {
     Waiting,
 }
 
-/// What all connections may hold together (docs/guides/memory.md#connections).
+/// What all connections may hold together (docs/reference/overload.md#connections).
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectionBudget {
     /// Of buffers that no admitted call or answer explains.

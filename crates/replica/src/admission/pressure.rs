@@ -1,4 +1,5 @@
-//! The one scale of how full a server's memory is (docs/guides/memory.md#what-is-refused-when).
+//! The one scale of how full a server's memory is
+//! (docs/reference/overload.md#what-is-refused-when).
 
 /// Each level includes the measures of those below it. Its value is the percentage of the memory
 /// limit at which it begins.

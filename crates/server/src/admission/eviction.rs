@@ -1,4 +1,4 @@
-//! Chooses the connections to close for their memory (docs/guides/memory.md#connections).
+//! Chooses the connections to close for their memory (docs/reference/overload.md#connections).
 //! Refusing calls does not help here: only the end of a connection frees its buffers.
 
 use std::cmp::Reverse;

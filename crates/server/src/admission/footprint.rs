@@ -1,5 +1,5 @@
 //! Measures the memory of each client connection, whatever library or handler holds it
-//! (docs/guides/memory.md#connections). [`eviction`](super::eviction) decides which to close.
+//! (docs/reference/overload.md#connections). [`eviction`](super::eviction) decides which to close.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;

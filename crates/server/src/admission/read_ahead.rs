@@ -1,4 +1,5 @@
-//! The memory of data that streams have read, and not yet sent (docs/guides/memory.md#streams).
+//! The memory of data that streams have read, and not yet sent
+//! (docs/reference/overload.md#streams).
 //!
 //! A revision or a range cannot be read in part. So a read is admitted while its connection has any
 //! room in the budget, and may exceed that.

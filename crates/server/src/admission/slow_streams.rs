@@ -1,4 +1,4 @@
-//! Ends the streams of slow readers to free their memory (docs/guides/memory.md#streams).
+//! Ends the streams of slow readers to free their memory (docs/reference/overload.md#streams).
 //!
 //! A stream shares its values, or a whole version, with the state, so no budget counts them. But
 //! after a compaction it may be their only holder. It cannot give them up itself, since it is

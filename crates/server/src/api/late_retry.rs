@@ -1,5 +1,5 @@
 //! Keeps a late attempt from being applied again after a flood has evicted its request id
-//! (docs/guides/overload.md#late-retries).
+//! (docs/reference/errors.md#late-retries).
 
 use quorate_coord::{DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS, Outcome, State};
 use quorate_types::RequestId;

@@ -1,5 +1,5 @@
 //! The audit log as a caller sees it whose roles reach only some groups
-//! (docs/guides/audit.md#for-one-team).
+//! (docs/reference/audit.md#for-one-team).
 //!
 //! One item can tell of several teams, so items lose single changes. Each item keeps its number and
 //! time, even if nothing is left: readers search by both, and take a missing number for damage.

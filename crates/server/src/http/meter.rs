@@ -1,6 +1,6 @@
 //! Counts the time and the memory of every call, whatever its API, and refuses what does not fit
-//! (docs/guides/overload.md#at-the-port). A handler cannot forget this, and it begins before the
-//! request has arrived.
+//! (docs/internals/admission.md#at-the-port). A handler cannot forget this, and it begins before
+//! the request has arrived.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Shares the threads of the client port fairly (docs/guides/overload.md#at-the-port).
+//! Shares the threads of the client port fairly (docs/internals/admission.md#at-the-port).
 //!
 //! tokio runs ready tasks in order, so a keep-alive would wait for every call of a flood. Here all
 //! other work gets one time slice in each turn of the event loop. What does not fit waits, ordered

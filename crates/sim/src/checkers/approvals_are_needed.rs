@@ -1,5 +1,5 @@
 //! A change that needs approvals is made only once enough others approved it, or an administrator
-//! overrode them (docs/guides/access.md#approvals).
+//! overrode them (docs/reference/access.md#approvals).
 //!
 //! Rules, changes and approvals are followed from the log alone.
 

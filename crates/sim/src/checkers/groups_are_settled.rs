@@ -202,7 +202,7 @@ fn undone(
             // The spec may have changed after the deadline was set.
             let specs = earlier.into_iter().chain([group]).map(|group| &group.spec);
             let longest = specs.map(|spec| match group.phase {
-                // docs/guides/access.md#approvals
+                // docs/reference/access.md#approvals
                 Phase::Draining
                     if spec.handover_overdue == quorate_types::OverduePolicy::Revoke
                         && (state

@@ -1,5 +1,5 @@
 //! From feature level 3 on, and while access control is on, only the first user of a node's name
-//! may use it again until it is released (docs/guides/access.md#names-have-owners).
+//! may use it again until it is released (docs/reference/access.md#names-have-owners).
 
 use std::collections::BTreeMap;
 

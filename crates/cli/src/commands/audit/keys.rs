@@ -1,4 +1,4 @@
-//! The keys with which an auditor verifies checkpoints (docs/guides/audit.md#keys).
+//! The keys with which an auditor verifies checkpoints (docs/reference/audit.md#signers).
 
 use std::collections::BTreeMap;
 use std::path::Path;
