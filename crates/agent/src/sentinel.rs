@@ -1,5 +1,5 @@
 //! The Sentinel port: tells clients where the primaries are, and other agents how this one is
-//! (docs/guides/redis.md#the-sentinel-port).
+//! (docs/reference/redis.md#the-sentinel-port).
 
 mod client;
 mod discovery;

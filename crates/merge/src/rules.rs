@@ -1,4 +1,4 @@
-//! The rules file (docs/guides/divergence.md#rules).
+//! The rules file (docs/reference/merge-rules.md#rules).
 
 use serde::{Deserialize, Serialize};
 use toml::Spanned;

@@ -1,5 +1,5 @@
 //! The driver for any database: commands in the agent's file
-//! (docs/internals/failover.md#the-driver-exec).
+//! (docs/reference/agent.md#the-driver-exec).
 
 pub(super) mod tail;
 

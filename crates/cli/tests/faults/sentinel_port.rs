@@ -9,7 +9,7 @@ use crate::support::redis_set::{Set, has_redis};
 use crate::support::{Process, eventually, reserve_processes};
 
 /// Their values are about Sentinel's own connections and elections, or are ids and offsets
-/// (docs/guides/redis.md#the-sentinel-port).
+/// (docs/reference/redis.md#the-sentinel-port).
 const OWN_VALUES: [&str; 17] = [
     "config-epoch",
     "failover-timeout",

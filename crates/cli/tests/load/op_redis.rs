@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::support::{Cluster, Process, eventually, free_ports};
 
 const NODES: usize = 6;
-/// By docs/guides/operations.md#the-budget: twice the agents' TTL, and an election of the servers.
+/// By docs/reference/operations.md#the-budget: twice the agents' TTL, and an election of the servers.
 const DETECTION_MS: u64 = 5_000;
 const OPERATION_MS_MAX: u64 = 180_000;
 

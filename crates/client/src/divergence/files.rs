@@ -1,4 +1,4 @@
-//! The files in a tail's directory (docs/guides/divergence.md#saved-tails).
+//! The files in a tail's directory (docs/reference/merge-rules.md#saved-tails).
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Lines};

@@ -1,7 +1,7 @@
 //! Whether a step may take its node down. Apply, the scheduler and `op show` all ask here.
 //!
 //! The budget counts unavailable nodes, whatever made them so
-//! (docs/guides/operations.md#the-budget).
+//! (docs/reference/operations.md#the-budget).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! Keeps a version that crashes soon after its start from spreading
-//! (docs/guides/operations.md#probation).
+//! (docs/reference/operations.md#probation).
 //!
 //! A node on probation must stay well for the operation's `settle_ms` before another is taken.
 //! Waiting after each would cost a large service hours, and the first alone proves little: it may

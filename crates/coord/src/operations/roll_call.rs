@@ -1,4 +1,4 @@
-//! Fresh evidence that the other nodes are up (docs/guides/operations.md#roll-calls).
+//! Fresh evidence that the other nodes are up (docs/reference/operations.md#roll-calls).
 //!
 //! A dead host's sessions last for their TTL, and a health result until the next check. So a step
 //! that may stop its node first asks the others, and counts those that stay silent as unavailable.

@@ -43,8 +43,9 @@ pub(super) fn surely_electable<'a>(
     group: &Group,
     session: SessionId,
 ) -> Option<&'a Node> {
-    // The period is that of docs/guides/agent.md#health. It shrinks when a contender leaves or the
-    // spec changes, and a waiting handover looks for that only once a second.
+    // The period is that of docs/internals/groups.md#health-and-elections. It shrinks when a
+    // contender leaves or the spec changes, and a waiting handover looks for that only once a
+    // second.
     let round_ms = group.spec.prepare_deadline_ms * history.contenders_ever(group) as u64;
     let period_ms = round_ms.max(group.spec.cooldown_max_ms) + 1_000;
     let has_failed = |node: &Node| {

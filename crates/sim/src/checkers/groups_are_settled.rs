@@ -261,7 +261,7 @@ fn violation(entry: &AppliedEntry, key: &GroupKey, what: &str) -> Violation {
 }
 
 /// Whether a handover may wait, because agents show that its poll could lack answers
-/// (docs/guides/operations.md#steps-and-polls).
+/// (docs/reference/operations.md#steps-and-polls).
 pub(super) fn may_await_answers(group: &Group, state: &State, history: &StepHistory) -> bool {
     let ElectionPolicy::Freshest { answers_min } = group.spec.policy else {
         return false;

@@ -1,4 +1,4 @@
-//! The rules of replica sets, as an abstract model (docs/guides/replica-sets.md#how-it-is-checked).
+//! The rules of replica sets, as an abstract model (docs/internals/failover.md#how-it-is-checked).
 //!
 //! Unlike the other models it wraps no shipping code, because it also covers two ways to use the
 //! rules that no store here has: Redis' counting, and promises in place of a lease. Logs are sets

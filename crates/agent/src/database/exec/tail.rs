@@ -1,4 +1,4 @@
-//! Saves and merges tails by commands (docs/guides/divergence.md#other-databases).
+//! Saves and merges tails by commands (docs/reference/merge-rules.md#other-databases).
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};

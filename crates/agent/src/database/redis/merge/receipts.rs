@@ -1,5 +1,5 @@
 //! Detects a lost ledger from the primary's data alone, since Quorate's servers forget divergences
-//! (docs/guides/divergence.md#how-nothing-is-applied-twice).
+//! (docs/internals/failover.md#how-nothing-is-applied-twice).
 //!
 //! A receipt says that a ledger has outcomes for writes of a tenure. It is an empty library of
 //! functions, because those are replicated and saved with the keys, but not evicted or flushed.
