@@ -56,6 +56,7 @@ fi
 sed -e 's|^# node|node|' -e 's|"systemctl"|"true"|' /etc/quorate/agent.toml >/agent.toml
 quorate agent --check-config --config /agent.toml
 
+[ -e /usr/share/doc/quorate/docs/guides/runbook.md ] || fail "the runbook is missing"
 [ -x /usr/lib/quorate/libquorate_fence.so ] || fail "the fence is missing"
 [ -e /lib/systemd/system/quorate-redis.service ] || [ -e /usr/lib/systemd/system/quorate-redis.service ] ||
     fail "redis run has no unit"
