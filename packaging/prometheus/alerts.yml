@@ -297,12 +297,12 @@ groups:
             /guides/runbook-load.md#quoratezookeeperclientsrefused"
 
       - alert: QuorateGroupsVacant
-        # Counts no group that nobody contends for.
+        # Counts no group that its last contender has left in order.
         expr: max by (cluster) (quorate_groups_leaderless) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Groups with contenders, but without a leader: {{ $value }}."
+          summary: "Groups without a leader: {{ $value }}."
           runbook_url: "{{ or $externalLabels.quorate_docs `file:///usr/share/doc/quorate/docs` }}\
             /guides/runbook-groups.md#quorategroupsvacant"
 

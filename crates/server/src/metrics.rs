@@ -107,7 +107,7 @@ metrics! {
     failover_seconds: Histogram = "quorate_failover_seconds",
         "Time without a leader of the last group of each unplanned failover.";
     groups_leaderless: Gauge = "quorate_groups_leaderless",
-        "Groups without a leader although a node contends for them; no shards.";
+        "Groups without a leader that have a contender, or whose last leader died; no shards.";
     call_seconds: Histogram = "quorate_call_seconds",
         "Time to answer clients' writes and linearizable reads.";
     console_seconds: Histogram = "quorate_console_query_seconds",

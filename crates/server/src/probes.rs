@@ -9,9 +9,10 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use quorate_coord::AlarmKind;
-use quorate_types::Phase;
+use quorate_coord::{AlarmKind, Group};
+use quorate_types::{Cause, Phase};
 use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::api::ApiState;
@@ -191,11 +192,23 @@ async fn version(State(web): State<Web>) -> Json<Version> {
     })
 }
 
-/// The groups that wait for a leader. Shards have a metric of their own.
+/// The groups that wait for a leader, or whose last one has died. Shards have a metric of their
+/// own. It may look at every group.
 fn leaderless_groups(state: &quorate_coord::State) -> usize {
+    let is_missed = |group: &&Group| {
+        let has_died = || (group.history.last()).is_some_and(|past| past.cause == Cause::Expired);
+        !group.phase.is_believed() && (!group.contenders.is_empty() || has_died())
+    };
+    let unled = Phase::ALL.into_iter().filter(|phase| !phase.is_believed());
+    if unled
+        .map(|phase| state.groups().count_in(phase))
+        .sum::<usize>()
+        == 0
+    {
+        return 0;
+    }
     let shards = (state.shard_reader().iter()).filter_map(|(name, _)| state.group(name));
-    let waiting = shards.filter(|group| !group.phase.is_believed() && !group.contenders.is_empty());
-    (state.groups().count_awaiting_leader()).saturating_sub(waiting.count())
+    state.groups().iter().filter(is_missed).count() - shards.filter(is_missed).count()
 }
 
 async fn metrics(State(web): State<Web>) -> Response {
@@ -204,9 +217,10 @@ async fn metrics(State(web): State<Web>) -> Response {
         let count = version.state.groups().count_in(phase);
         metrics.set_groups(phase.name(), count);
     }
-    metrics
-        .groups_leaderless
-        .set(leaderless_groups(&version.state) as f64);
+    let counted = Arc::clone(&version);
+    if let Ok(count) = spawn_blocking(move || leaderless_groups(&counted.state)).await {
+        metrics.groups_leaderless.set(count as f64);
+    }
     metrics
         .members
         .set(web.api.membership.borrow().members().len() as f64);
