@@ -21,6 +21,7 @@ const TABLE: &[Row] = &[
     row("types", &[]),
     row("text", &["types"]),
     row("times", &[]),
+    row("settings", &[]),
     row("heap", &[]),
     row("lifeline", &[]),
     row("keys", &["types"]),
@@ -52,14 +53,14 @@ const TABLE: &[Row] = &[
             "zookeeper",
         ],
     ),
-    row("merge", &["types"]),
+    row("merge", &["types", "settings"]),
     row("client", &["types", "wire", "merge"]),
     row("failover", &["types"]),
     row("fence", &[]),
     row(
         "agent",
         &[
-            "text", "times", "wire", "merge", "client", "failover", "lifeline",
+            "text", "times", "settings", "wire", "merge", "client", "failover", "lifeline",
         ],
     ),
     row("store", &["client"]),
@@ -70,6 +71,7 @@ const TABLE: &[Row] = &[
         &[
             "types",
             "times",
+            "settings",
             "text",
             "record",
             "consensus",

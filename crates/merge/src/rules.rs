@@ -1,5 +1,6 @@
 //! The rules file (docs/reference/merge-rules.md#rules).
 
+use quorate_settings::{Mistake, Reader};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use wildcard::Wildcard;
@@ -173,8 +174,9 @@ impl Rules {
         };
         let text = str::from_utf8(bytes)
             .map_err(|it| error((it.valid_up_to(), "it is not UTF-8; save it as that".into())))?;
-        let file: File = toml::from_str(text)
-            .map_err(|it| error((it.span().map_or(0, |span| span.start), it.message().into())))?;
+        let file: File = (Reader::of::<File>().read(text))
+            .map_err(|Mistake { line, cause }| RulesError { line, cause })?
+            .value;
         let (mut rules, mut warnings) = (Vec::new(), Vec::new());
         for rule in file.rule {
             let (start, rule) = (rule.span().start, rule.into_inner());
@@ -220,12 +222,16 @@ mod tests {
         let first = "\u{feff}[[rule]]\r\nkeys = 'a:*'\r\nmerge = 'add'\r\n";
         assert!(Rules::parse(first.as_bytes()).is_ok());
         for (more, expected) in [
-            ("mni = 0", "line 4: unknown field `mni`"),
+            ("mni = 0", "line 4: unknown key `rule.mni`"),
+            (
+                "automatic = true",
+                "line 4: unknown key `rule.automatic`; it belongs at the top",
+            ),
             ("min = 2\nmax = 1", "line 4: `min` is above `max`"),
             ("\nmax = nan", "line 5: a bound must be"),
             (
                 "[[rule]]\nkeys = 'b'\nmerge = 'sum'",
-                "line 6: unknown variant `sum`",
+                "line 6: `rule.merge`: `sum` is unknown",
             ),
             (
                 "[[rule]]\nkeys = 'b'\nmerge = 'union'\nmin = 0",

@@ -1,4 +1,6 @@
-//! Reads times and durations as people write them, the same way in flags and in files.
+//! Reads times, durations and sizes as people write them, the same way in flags and in files.
+
+mod units;
 
 use std::time::Duration;
 
@@ -6,6 +8,8 @@ use jiff::civil::DateTime;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp};
+
+pub use units::parse_setting;
 
 /// Why a text is not a duration or a time.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
