@@ -131,9 +131,9 @@ impl Context {
         }
     }
 
-    /// Whether the command line names a CA certificate.
+    /// Whether the command line names a CA certificate, or one of the client.
     pub(crate) fn has_certificates(&self) -> bool {
-        self.global.cacert.is_some()
+        self.global.cacert.is_some() || self.global.cert.is_some()
     }
 
     pub(crate) fn client(&self) -> anyhow::Result<Client> {
@@ -180,10 +180,8 @@ impl Context {
         let client = Client::lazy(endpoints, self.options(&certificates)?)
             .map_err(|error| certificates.name_in(error.into()))?;
         let identity = certificates.cert.zip(certificates.key);
-        Ok(match certificates.cacert {
-            Some(ca) => client.with_tls_files(TlsFiles { ca, identity }),
-            None => client,
-        })
+        let ca = certificates.cacert.unwrap_or_default();
+        Ok(client.with_tls_files(TlsFiles { ca, identity }))
     }
 
     fn options(&self, certificates: &Certificates) -> anyhow::Result<ClientOptions> {
@@ -196,15 +194,17 @@ impl Context {
         let identity = cert
             .zip(key)
             .map(|(cert_pem, key_pem)| ClientIdentity { cert_pem, key_pem });
-        if ca.is_none() && identity.is_some() {
-            let failure = Failure::usage("--cert and --key need --cacert");
-            let hint = "--cacert is the CA certificate that verifies the servers";
+        if let Some((path, pem)) = certificates.cacert.as_ref().zip(ca.as_ref())
+            && !String::from_utf8_lossy(pem).contains("BEGIN CERTIFICATE")
+        {
+            let hint = "--cacert is the certificate of the CA that signed the servers', as PEM";
+            let failure = Failure::unreadable(path, "it has no certificate");
             return Err(failure.with_hint(hint).into());
         }
         Ok(ClientOptions {
             timeout: self.global.timeout,
-            tls: ca.map(|ca_pem| ClientTls {
-                ca_pem,
+            tls: (ca.is_some() || identity.is_some()).then(|| ClientTls {
+                ca_pem: ca.unwrap_or_default(),
                 identity,
                 server_name: None,
             }),

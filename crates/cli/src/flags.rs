@@ -25,7 +25,7 @@ pub(crate) struct Global {
     /// Output format.
     #[arg(short, long, global = true, value_enum, default_value_t)]
     pub(crate) output: Format,
-    /// CA certificate that verifies the servers, PEM.
+    /// CA certificate that verifies the servers, PEM; by default the system's roots.
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) cacert: Option<PathBuf>,
     /// Client certificate, PEM.

@@ -90,7 +90,8 @@ pub fn default_endpoints() -> Vec<String> {
 /// How to reach the cluster.
 #[derive(Clone)]
 pub struct ClientOptions {
-    /// TLS. `None` means plaintext, for servers on loopback or run with an explicit insecure flag.
+    /// TLS. With `None`, the system's roots verify endpoints that begin with `https://`, and other
+    /// endpoints get plaintext.
     pub tls: Option<ClientTls>,
     /// How long a call may take, retries included.
     pub timeout: Duration,

@@ -35,7 +35,8 @@ const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 /// rustls that supports them.
 #[derive(Clone, Default)]
 pub struct ClientTls {
-    /// The CA certificate that verifies the servers.
+    /// The CA certificate that verifies the servers. If it is empty, the system's roots do, or
+    /// those in `SSL_CERT_FILE` or `SSL_CERT_DIR`.
     pub ca_pem: Vec<u8>,
     /// The client's certificate and key, if the servers ask for one.
     pub identity: Option<ClientIdentity>,
@@ -55,7 +56,7 @@ pub struct ClientIdentity {
 /// Connection options.
 #[derive(Clone)]
 pub struct ConnectOptions {
-    /// `None` for plaintext.
+    /// `None` for plaintext, or for the system's roots if the address begins with `https://`.
     pub tls: Option<ClientTls>,
     /// Time limit for connecting.
     pub connect_timeout: Duration,
@@ -263,9 +264,13 @@ impl ApiClient {
             .tcp_keepalive(Some(TCP_KEEP_ALIVE))
             .http2_keep_alive_interval(Duration::from_secs(5))
             .keep_alive_timeout(Duration::from_secs(5));
-        if let Some(tls) = &options.tls {
-            let mut config = ClientTlsConfig::new()
-                .ca_certificate(Certificate::from_pem(crate::strip_bom(&*tls.ca_pem)));
+        let implied = (endpoint.uri().scheme_str() == Some("https")).then(ClientTls::default);
+        if let Some(tls) = options.tls.as_ref().or(implied.as_ref()) {
+            let mut config = match tls.ca_pem.is_empty() {
+                true => ClientTlsConfig::new().with_native_roots(),
+                false => ClientTlsConfig::new()
+                    .ca_certificate(Certificate::from_pem(crate::strip_bom(&*tls.ca_pem))),
+            };
             if let Some(identity) = &tls.identity {
                 config = config.identity(Identity::from_pem(
                     crate::strip_bom(&*identity.cert_pem),

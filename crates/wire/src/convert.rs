@@ -31,7 +31,7 @@ use malformed::Malformed;
 use mapping::{decode, required_field, same_fields, same_variants};
 
 pub(crate) use error::{CODE_KEY, is_oversize, status_of};
-pub use error::{error_of, never_sent, shorten_message};
+pub use error::{error_of, never_sent, shorten_message, without_etcd_prefix};
 pub(crate) use malformed::MalformedRequests;
 pub(crate) use mapping::Convert;
 pub(crate) use replica_calls::sift_reports;

@@ -25,7 +25,7 @@ mod small_buffers;
 pub use bytes::WireMessage;
 pub use client::{ApiClient, ClientIdentity, ClientTls, ConnectOptions, TIMEOUT_MAX};
 pub use connection::{PolledLast, Unvectored};
-pub use convert::{error_of, never_sent, shorten_message};
+pub use convert::{error_of, never_sent, shorten_message, without_etcd_prefix};
 pub use erased::{AnyMessage, Encoded, Erased};
 pub use files::{rename_durably, strip_bom};
 pub use identity::{

@@ -247,9 +247,10 @@ fn check(headers: &HeaderMap) -> Result<(), Refused> {
     };
     match text("grpc-status").as_deref() {
         None | Some("0") => Ok(()),
-        Some(code) => Err(Refused(
-            text("grpc-message").unwrap_or_else(|| format!("gRPC status {code}")),
-        )),
+        Some(code) => Err(Refused(text("grpc-message").map_or_else(
+            || format!("gRPC status {code}"),
+            |said| quorate_wire::without_etcd_prefix(&said.replace("%20", " ")).to_owned(),
+        ))),
     }
 }
 

@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use quorate_client::kv::revision_of;
 use quorate_server::{BackupCheck, Saved, SavedSummary, ServerConfig, backup_identity, read_kept};
 use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
+use quorate_wire::without_etcd_prefix;
 use serde::Serialize;
 
 use super::server::ServerArgs;
@@ -187,7 +188,9 @@ async fn save(context: &Context, file: &Path) -> anyhow::Result<u8> {
         let part = match next {
             Ok(Ok(Some(part))) => part,
             Ok(Ok(None)) => break,
-            Ok(Err(status)) => return Err(broken(status.message().to_owned()).into()),
+            Ok(Err(status)) => {
+                return Err(broken(without_etcd_prefix(status.message()).to_owned()).into());
+            }
             Err(_) => return Err(broken(format!("nothing arrived for {SILENCE_MAX:?}")).into()),
         };
         let checked = check.take(&part.blob);

@@ -19,7 +19,7 @@ const HANDSHAKE_ROUND_TRIPS: u32 = 4;
 /// The files from which a client's [`ClientTls`] was read.
 #[derive(Clone, Debug)]
 pub struct TlsFiles {
-    /// The CA certificate that verifies the servers.
+    /// The CA certificate that verifies the servers; an empty path if the system's roots do.
     pub ca: PathBuf,
     /// The client's certificate and its key, if it has one.
     pub identity: Option<(PathBuf, PathBuf)>,
@@ -32,7 +32,8 @@ impl TlsFiles {
         let mut read = |path: &Path, pem: &mut Vec<u8>| {
             // A pipe can be read only once.
             let found = path.is_file().then(|| std::fs::read(path).ok()).flatten();
-            if let Some(found) = found.filter(|it| it != pem) {
+            // An empty file is being written. As a CA, it would stand for the system's roots.
+            if let Some(found) = found.filter(|it| it != pem && !it.is_empty()) {
                 (*pem, has_changed) = (found, true);
             }
         };

@@ -2,6 +2,7 @@
 
 use quorate_types::READ_ONLY_KEY_WORDS;
 use quorate_wire::api::{ApiError, ApiErrorKind};
+use quorate_wire::without_etcd_prefix;
 use tonic::{Code, Status};
 
 use crate::client::Client;
@@ -88,11 +89,13 @@ impl Attempt {
         }
         let (kind, fault) = meaning(status);
         // Name the server only if the failure is its own, and not the request's.
-        let message = if fault == KvFault::Unreachable || kind == ErrorKind::Unknown {
+        let is_transport = std::error::Error::source(status).is_some();
+        let message = if is_transport || fault == KvFault::Unreachable || kind == ErrorKind::Unknown
+        {
             // Only `of_write` may say that something may have been applied.
             format!("{address}: {}", api.of_read().message)
         } else {
-            status.message().to_owned()
+            without_etcd_prefix(status.message()).to_owned()
         };
         Self::Kv(kind, KvRefusal { fault, message })
     }
@@ -178,7 +181,7 @@ pub(super) fn of_cancel(reason: &str) -> Option<(ErrorKind, KvRefusal)> {
         _ if reason.contains("range") || reason.contains("duplicate") => ErrorKind::Invalid,
         _ => return None,
     };
-    let message = reason.to_owned();
+    let message = without_etcd_prefix(reason).to_owned();
     Some((kind, KvRefusal { fault, message }))
 }
 
@@ -248,6 +251,7 @@ mod tests {
         assert_eq!(says, maybe_applied, "{error}");
         let read = Attempt::from_status("s1", status).of_read("get a");
         assert!(!read.to_string().contains("applied"), "{read}");
+        assert!(!format!("{read:?}").contains("etcdserver"), "{read:?}");
     }
 
     #[test]

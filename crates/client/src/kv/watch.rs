@@ -373,7 +373,8 @@ impl Watcher {
         if let Some((kind, refusal)) = error::of_cancel(&answer.cancel_reason) {
             return Ended::Refused(Error::kv(kind, &self.what, refusal));
         }
-        let message = format!("the server ended the watch: {}", answer.cancel_reason);
+        let reason = quorate_wire::without_etcd_prefix(&answer.cancel_reason);
+        let message = format!("the server ended the watch: {reason}");
         let fault = KvFault::Other;
         Ended::Broken(Attempt::Kv(ErrorKind::Retry, KvRefusal { fault, message }))
     }

@@ -75,6 +75,8 @@ pub(super) struct Driver {
     open_id: RequestId,
     /// The last refusal because the node's name is in use, and when it came.
     name_in_use: Option<(Instant, ApiError)>,
+    /// Why the last attempt to open the session failed.
+    last_failure: Option<String>,
     session: Option<(SessionKey, ClusterId)>,
     floor: Floor,
     ttl: Duration,
@@ -118,6 +120,7 @@ impl Driver {
             open_deadline: now + options.open_timeout,
             open_id: request_id(),
             name_in_use: None,
+            last_failure: None,
             session: None,
             ttl: options.ttl,
             failures: 0,
@@ -187,9 +190,11 @@ impl Driver {
             self.over = true;
         }
         if self.opening.is_some() && now >= self.open_deadline {
+            let cause = self.last_failure.take().map(|it| format!("; {it}"));
             let what = format!(
-                "open a session: no server answered within {:?}",
-                self.options.open_timeout
+                "open a session: no server answered within {:?}{}",
+                self.options.open_timeout,
+                cause.unwrap_or_default()
             );
             // The last attempts may have gone to servers that are down.
             let in_use = self.name_in_use.take();
@@ -458,6 +463,7 @@ impl Driver {
         tracing::debug!(server = address, kind = error.kind.code(), %error, "session detached");
         if error.kind != ApiErrorKind::NodeLive {
             (self.client).warn_if_unserved("session", self.failures + 1, self.at, error);
+            self.last_failure = (self.opening.as_ref()).map(|_| format!("{address}: {error}"));
         }
         self.client.note_failure(self.at, error.kind);
         self.pace.broken();

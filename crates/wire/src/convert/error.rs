@@ -100,7 +100,7 @@ pub fn error_of(status: &Status) -> ApiError {
     if let Some(kind) = kind {
         return ApiError {
             kind,
-            message: status.message().to_owned(),
+            message: without_etcd_prefix(status.message()).to_owned(),
             retry_after_ms,
         };
     }
@@ -158,9 +158,21 @@ pub fn never_sent(status: &Status) -> bool {
     })
 }
 
+/// A server's text for people. On the wire it begins as etcd's does, since etcd's clients match it.
+#[must_use]
+pub fn without_etcd_prefix(text: &str) -> &str {
+    match text.split_once("etcdserver: ") {
+        // A watch's cancel reason has a gRPC status in front.
+        Some((before, rest)) if before.is_empty() || before.starts_with("rpc error: ") => {
+            rest.strip_prefix("mvcc: ").unwrap_or(rest)
+        }
+        _ => text,
+    }
+}
+
 /// The message with its causes, without repetitions.
 fn chain(status: &Status) -> String {
-    let mut text = status.message().to_owned();
+    let mut text = without_etcd_prefix(status.message()).to_owned();
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
         let next = error.to_string();
