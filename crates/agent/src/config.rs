@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_client::{NameError, NodeName, ROLE_LABEL};
-use quorate_times::{TimeError, parse_duration};
+use quorate_settings::{Mistake, Parsed, Reach, Reader};
+use quorate_times::{TimeError, parse_duration, parse_setting};
 use serde::Deserialize;
 
 use crate::database::Handle;
@@ -43,6 +44,8 @@ pub struct Config {
     /// The database that this node stands for, in a file made by [`Self::for_database`].
     #[serde(skip)]
     pub(crate) database: Option<Handle>,
+    #[serde(skip)]
+    slips: Vec<Mistake>,
 }
 
 /// A user of Quorate's servers.
@@ -97,7 +100,7 @@ pub(crate) struct RoleCommands {
 pub enum ConfigError {
     /// The file is not TOML, or has wrong fields.
     #[error(transparent)]
-    Syntax(#[from] toml::de::Error),
+    Syntax(#[from] Mistake),
     /// The named command has nothing to run.
     #[error("command `{0}` has no words in `run`")]
     EmptyCommand(String),
@@ -129,15 +132,38 @@ pub enum ConfigError {
     Idle,
 }
 
+impl ConfigError {
+    /// The line of `text` that has the mistake, unless the message names it.
+    #[must_use]
+    pub fn line_in(&self, text: &str) -> Option<usize> {
+        let line_of = |name: &str| quorate_settings::line_of(text, name);
+        match self {
+            Self::Node(_) => line_of("node"),
+            Self::Table(name, _) => line_of(name),
+            Self::EmptyCommand(name) | Self::Timeout(name, _) => {
+                line_of(&format!("commands.{name}")).or_else(|| line_of(name))
+            }
+            _ => None,
+        }
+    }
+}
+
 impl Config {
+    /// Knows the keys of the agent's file.
+    #[must_use]
+    pub fn reader() -> Reader {
+        Reader::of::<Self>().with_units(parse_setting)
+    }
+
     /// Parses and validates the file's text.
     ///
     /// # Errors
     /// [`ConfigError`]: the first mistake.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
-        let config: Self = toml::from_str(text)?;
-        let tables: toml::Table = toml::from_str(text)?;
-        let has_work = tables.contains_key("commands") || tables.contains_key("health");
+        let Parsed { value, slips } = Self::reader().read(text)?;
+        let config = Self { slips, ..value };
+        let has_work =
+            config.health.is_some() || quorate_settings::line_of(text, "commands").is_some();
         if !has_work && config.databases.is_empty() {
             return Err(ConfigError::Idle);
         }
@@ -197,6 +223,7 @@ impl Config {
             databases: BTreeMap::new(),
             sentinel: None,
             database,
+            slips: Vec::new(),
         }
     }
 
@@ -220,9 +247,41 @@ impl Config {
             .ok_or(ConfigError::DatabasesNeedRestart)
     }
 
-    /// What is valid, but probably a mistake.
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.databases.values().flat_map(DatabaseConfig::warnings)
+    /// Mistakes with which an agent still starts, so that an upgrade stops none.
+    pub fn slips(&self) -> impl Iterator<Item = String> {
+        let port = self.sentinel.as_ref().map(SentinelConfig::address);
+        let peers = self
+            .sentinel
+            .iter()
+            .flat_map(|it| it.others.iter().cloned());
+        let remote = port.into_iter().chain(peers).find(|it| is_remote(it));
+        let addresses = remote.map(|remote| self.loopback_warnings(&remote));
+        (self.slips.iter().map(Mistake::to_string)).chain(addresses.into_iter().flatten())
+    }
+
+    /// What is valid, but probably a mistake. `endpoints` are those of the servers.
+    pub fn warnings(&self, endpoints: &[String]) -> impl Iterator<Item = String> {
+        let databases = self.databases.values().map(DatabaseConfig::address);
+        let mut addresses = databases.chain(endpoints.iter().map(String::as_str));
+        let remote = (addresses.find(|it| is_remote(it))).filter(|_| self.slips().count() == 0);
+        let addresses = remote.map(|remote| self.loopback_warnings(remote));
+        let rules = self.databases.values().flat_map(DatabaseConfig::warnings);
+        rules.chain(addresses.into_iter().flatten())
+    }
+
+    /// Names each announced address that only this host can reach, although `remote` is in use.
+    fn loopback_warnings(&self, remote: &str) -> Vec<String> {
+        let port = (self.sentinel.iter()).map(|it| ("sentinel".to_owned(), it.address()));
+        let databases = (self.databases.iter())
+            .map(|(name, it)| (format!("databases.{name}"), it.address().to_owned()));
+        let local = port.chain(databases).filter(|(_, it)| !is_remote(it));
+        let describe = |(table, address)| {
+            format!(
+                "`{table}` announces the loopback address `{address}` to other hosts, which would \
+                 reach themselves there; write an address on the network of `{remote}`"
+            )
+        };
+        local.map(describe).collect()
     }
 
     /// The programs that the file runs.
@@ -237,6 +296,10 @@ impl Config {
         let commands = commands.chain(self.role.iter().flat_map(|it| [&it.run, &it.step_down]));
         commands.filter_map(|words| Some(words.first()?.as_str()))
     }
+}
+
+fn is_remote(address: &str) -> bool {
+    Reach::of(address) == Reach::Network
 }
 
 fn check_command<const N: usize>(

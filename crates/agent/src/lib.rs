@@ -14,6 +14,7 @@
 //! Deliberately absent: flags, hints, and exit codes for errors. They are in `cli`.
 
 mod config;
+mod connection;
 pub mod database;
 pub mod guard;
 mod health;
@@ -32,5 +33,6 @@ mod step;
 pub mod supervisor;
 
 pub use config::{Config, ConfigError, ServerLogin};
+pub use connection::connection_hint;
 pub use log::log;
 pub use serve::{AgentError, serve};

@@ -149,7 +149,8 @@ impl Agent {
                 Err(error) if error.api_kind() == Some(ApiErrorKind::NodeLive) => {
                     if !std::mem::replace(&mut has_told, true) {
                         log(&format!(
-                            "note: another agent works on node {}; waiting",
+                            "note: another agent works on node {}; waiting until its session ends. \
+                             If that agent still runs, give this one another `node`",
                             self.node
                         ));
                     }
@@ -359,7 +360,12 @@ pub(crate) async fn serve_steps(
         match ended {
             Ok(()) => log("note: the session was lost; opening another one"),
             Err(error) if is_transient(&error) => {
-                log(&format!("note: waiting for the servers: {error}"));
+                let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
+                let said = format!("{error}{}", cause.unwrap_or_default());
+                log(&format!("note: waiting for the servers: {said}"));
+                if let Some(hint) = crate::connection_hint(&said) {
+                    log(&format!("hint: {hint}"));
+                }
             }
             // Exiting would stop the primary too, whose session may outlast a changed password.
             Err(error) if was_accepted && first.database.is_some() => {

@@ -32,6 +32,21 @@ pub(crate) fn code_of(error: &anyhow::Error) -> Code {
 
 /// What the user can do about an error, on one line.
 pub(crate) fn of(error: &anyhow::Error) -> Option<String> {
+    let general = of_causes(error);
+    // Connections to Redis or ZooKeeper have other flags.
+    let is_of_servers =
+        general.as_deref() == Some(UNREACHABLE) || error.chain().any(|it| it.is::<ClientError>());
+    let of_connection = quorate_agent::connection_hint(&format!("{error:#}"));
+    match (of_connection.filter(|_| is_of_servers), general) {
+        // A change may have been applied, whatever broke the connection.
+        (Some(cause), Some(check)) if code_of(error) == Code::Unknown => {
+            Some(format!("{check}; {cause}"))
+        }
+        (cause, general) => cause.map(str::to_owned).or(general),
+    }
+}
+
+fn of_causes(error: &anyhow::Error) -> Option<String> {
     for cause in error.chain() {
         if let Some(failure) = cause.downcast_ref::<Failure>()
             && let Some(hint) = failure.hint()

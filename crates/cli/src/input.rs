@@ -48,6 +48,26 @@ fn text(bytes: Vec<u8>) -> io::Result<String> {
     })
 }
 
+/// Fails if there are any. A check refuses the mistakes of which a service only warns, because a
+/// service must start again after an upgrade.
+pub(crate) fn refuse_slips(slips: impl IntoIterator<Item = String>) -> Result<(), Failure> {
+    let slips = Vec::from_iter(slips);
+    match slips.is_empty() {
+        true => Ok(()),
+        false => Err(Failure::usage(slips.join("; also "))),
+    }
+}
+
+/// Parses the flag of the numeric setting `name`, which takes units as in a file.
+pub(crate) fn setting<T: TryFrom<i128>>(
+    name: &'static str,
+) -> impl Fn(&str) -> Result<T, String> + Clone {
+    move |text| {
+        let number = quorate_times::parse_setting(name, text)?;
+        T::try_from(number).map_err(|_| format!("`{text}` is out of range"))
+    }
+}
+
 /// Items separated by commas. Spaces around items and a trailing comma are ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct List<T>(Vec<T>);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::filter::{Directive, LevelFilter};
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
 
 use crate::exit::Failure;
@@ -23,6 +24,57 @@ static QUEUES: OnceLock<Queues> = OnceLock::new();
 pub(crate) struct Queues {
     pub(crate) output: NonBlocking,
     pub(crate) notes: NonBlocking,
+}
+
+/// How the names of the modules that log begin.
+const MODULES: [&str; 10] = [
+    "quorate",
+    "axum",
+    "h2",
+    "hyper",
+    "opentelemetry",
+    "rustls",
+    "tokio",
+    "tonic",
+    "tower",
+    "tungstenite",
+];
+
+/// A user's log filter, which silences warnings only where it says so.
+pub(crate) struct Filter {
+    /// For [`start`].
+    pub(crate) directives: String,
+    /// Describes each directive that matches nothing, and so is left out.
+    pub(crate) slips: Vec<String>,
+}
+
+impl Filter {
+    /// `tracing` takes any unknown word for a module, and logs nothing of modules that no directive
+    /// names. So `warning` would turn the log off.
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let describe = |why: &str| {
+            format!(
+                "`log_filter` is `{text}`: {why}; write a level (error, warn, info, debug, trace, \
+                 off), or pairs such as `info,quorate_server=debug`"
+            )
+        };
+        let is_level = |word: &str| word.parse::<LevelFilter>().is_ok();
+        let (mut kept, mut slips) = (Vec::new(), Vec::new());
+        for directive in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+            (directive.parse::<Directive>()).map_err(|error| describe(&error.to_string()))?;
+            let module = directive.split(['=', '[']).next().unwrap_or_default();
+            let is_known = MODULES.iter().any(|it| module.starts_with(it)) && !module.contains('-');
+            match is_level(directive) || is_known || module.is_empty() {
+                true => kept.push(directive),
+                false => slips.push(describe(&format!("`{module}` is no level and no module"))),
+            }
+        }
+        if !kept.iter().any(|directive| is_level(directive)) {
+            kept.insert(0, "warn");
+        }
+        let directives = kept.join(",");
+        Ok(Self { directives, slips })
+    }
 }
 
 /// Writes the waiting lines when it is dropped.
@@ -97,4 +149,28 @@ fn queued(to: impl Write + Send + 'static) -> (NonBlocking, Log) {
         .buffered_lines_limit(LOG_LINES_MAX)
         .finish(to);
     (writer, Log(Some(guard)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_level_silences_warnings() {
+        for (text, directives, slips) in [
+            ("off", "off", 0),
+            ("", "warn", 0),
+            ("INFO, h2=debug", "INFO,h2=debug", 0),
+            ("quorate_server=debug", "warn,quorate_server=debug", 0),
+            ("warning", "warn", 1),
+            ("info,quorate-server=debug", "info", 1),
+        ] {
+            let filter = Filter::parse(text).unwrap();
+            assert_eq!(
+                (&*filter.directives, filter.slips.len()),
+                (directives, slips)
+            );
+        }
+        assert!(Filter::parse("quorate_server=loud").is_err());
+    }
 }

@@ -89,6 +89,13 @@ pub enum StartError {
 }
 
 impl StartError {
+    /// Whether the member was removed from its cluster, and so can never start again.
+    #[must_use]
+    pub fn is_removed(&self) -> bool {
+        use quorate_storage::StorageError::Removed;
+        matches!(self, Self::Boot(BootError::Storage(Removed { .. })))
+    }
+
     /// What the operator can do about it, in one line.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {

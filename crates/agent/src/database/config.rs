@@ -176,14 +176,21 @@ impl DatabaseConfig {
         self.tail_limit_mib != Some(0) && self.exec.as_ref().is_none_or(|it| it.read_tail.is_some())
     }
 
+    /// Where clients and other copies reach the database.
+    pub(crate) fn address(&self) -> &str {
+        let redis = self.redis.as_ref().map(|it| &it.address);
+        (redis.or(self.exec.as_ref().map(|it| &it.address))).expect("`check` has checked it")
+    }
+
     /// Returns the database's address.
     fn check(&self, name: &str) -> Result<&str, String> {
         let set = GroupName::new(name).map_err(|error| error.to_string())?;
         if name.contains(char::is_whitespace) || super::shard_of(&set).is_none() {
             return Err("the name has a space, or is too long".into());
         }
-        time_or(self.ttl.as_ref(), DEFAULT_TTL)?;
-        time_or(self.busy_timeout.as_ref(), DEFAULT_BUSY_TIMEOUT)?;
+        time_or(self.ttl.as_ref(), DEFAULT_TTL).map_err(|why| format!("`ttl`: {why}"))?;
+        time_or(self.busy_timeout.as_ref(), DEFAULT_BUSY_TIMEOUT)
+            .map_err(|why| format!("`busy_timeout`: {why}"))?;
         let rules = self
             .merge_rules
             .as_deref()
@@ -197,7 +204,9 @@ impl DatabaseConfig {
                 return Err("a command of `exec` has no words".into());
             }
             (None, Some(exec)) => {
-                time_or(exec.timeout.as_ref(), DEFAULT_TIMEOUT).map(|_| &exec.address)?
+                time_or(exec.timeout.as_ref(), DEFAULT_TIMEOUT)
+                    .map_err(|why| format!("`exec.timeout`: {why}"))?;
+                &exec.address
             }
             _ => return Err("give either `redis` or `exec`".into()),
         };

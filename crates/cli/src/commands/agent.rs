@@ -34,9 +34,10 @@ impl AgentArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = read_config(&self.config)?;
         if self.check_config {
-            warn_about(&config);
-            check_programs(&self.config, &config)?;
             let path = self.config.display();
+            input::refuse_slips(config.slips().map(|slip| format!("`{path}`: {slip}")))?;
+            warn_about(context, &self.config, &config);
+            check_programs(&self.config, &config)?;
             return context.say(&format!("`{path}` is valid, for node {}", config.node));
         }
         // The agent reports trouble with its sessions itself, but not with tails or certificates.
@@ -55,7 +56,7 @@ pub(crate) async fn serve(
     path: &Path,
     read: impl Fn() -> Result<Config, Failure>,
 ) -> anyhow::Result<u8> {
-    warn_about(&config);
+    warn_about(context, path, &config);
     let mut stops = StopSignals::listen()?;
     let mut hangups = signal(SignalKind::hangup()).context("listen for SIGHUP")?;
     let (current, config) = watch::channel(Arc::new(config));
@@ -63,6 +64,7 @@ pub(crate) async fn serve(
         let next = read()?;
         current.borrow().check_reload(&next)?;
         check_programs(path, &next)?;
+        warn_about(context, path, &next);
         current.send_replace(Arc::new(next));
         Ok(())
     };
@@ -88,9 +90,9 @@ pub(crate) async fn serve(
     }
 }
 
-fn warn_about(config: &Config) {
-    for warning in config.warnings() {
-        crate::output::note(format!("warning: {warning}"));
+fn warn_about(context: &Context, path: &Path, config: &Config) {
+    for warning in config.slips().chain(config.warnings(context.endpoints())) {
+        crate::output::note(format!("warning: `{}`: {warning}", path.display()));
     }
 }
 
@@ -116,7 +118,11 @@ fn is_program(word: &str) -> bool {
 fn read_config(path: &Path) -> Result<Config, Failure> {
     let wrong = |why: String| Failure::usage(format!("`{}`: {why}", path.display()));
     let text = input::read_text(path).map_err(|error| wrong(error.to_string()))?;
-    Config::parse(&text).map_err(|error| wrong(format!("{:#}", anyhow::Error::new(error))))
+    Config::parse(&text).map_err(|error| {
+        let line = error.line_in(&text).map(|line| format!("line {line}: "));
+        let error = anyhow::Error::new(error);
+        wrong(format!("{}{error:#}", line.unwrap_or_default()))
+    })
 }
 
 #[cfg(test)]
@@ -134,7 +140,7 @@ mod tests {
         };
         refused(
             "node = 'n1'\ncommands = {}\nshell = 'yes'\n",
-            "unknown field",
+            "line 3: unknown key `shell`",
         );
         refused(
             "node = 'n1'\n[commands.restart]\nrun = []\n",

@@ -14,6 +14,7 @@
 //! COMMAND runs once for each tenure. After it was stopped, the tenure is released and this node
 //! contends again.
 
+mod name;
 mod position;
 mod run;
 
@@ -152,18 +153,30 @@ impl ContendArgs {
         client: &Client,
         node: &NodeSpec,
         is_first: bool,
-    ) -> Result<(Session, SessionEvents), Error> {
+    ) -> anyhow::Result<(Session, SessionEvents)> {
         let options = SessionOptions {
             ttl: self.ttl,
             ..SessionOptions::for_node(node.clone())
         };
-        loop {
-            match client.open_session(options.clone()).await {
-                Err(error) if !is_first && *error.kind() == ErrorKind::Retry => {
-                    crate::output::note(format!("note: {:#}; retrying", anyhow::Error::new(error)));
+        let holder = name::Holder::default();
+        let opening = async {
+            loop {
+                let error = match client.open_session(options.clone()).await {
+                    Ok(opened) => return Ok(opened),
+                    Err(error) => error,
+                };
+                if error.api_kind() == Some(ApiErrorKind::NodeLive) && holder.may_expire() {
+                    continue;
                 }
-                opened => return opened,
+                if is_first || *error.kind() != ErrorKind::Retry {
+                    return Err(error.into());
+                }
+                crate::output::note(format!("note: {:#}; retrying", anyhow::Error::new(error)));
             }
+        };
+        tokio::select! {
+            opened = opening => opened,
+            taken = holder.outlives_ttl(client, &node.name), if is_first => Err(taken.into()),
         }
     }
 

@@ -3,12 +3,15 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use futures_util::future::select_all;
+use quorate_consensus::FatalError;
 use quorate_server::config::ZooKeeperFile;
-use quorate_server::{ConfigFile, Server};
+use quorate_server::{ConfigFile, RunningServer, Server, StopReason};
 use serde::Serialize;
 
-use super::server::serve;
 use crate::context::Context;
+use crate::exit::Failure;
+use crate::logging::Filter;
 use crate::output::{self, Format};
 use crate::signals::StopSignals;
 
@@ -47,7 +50,11 @@ const LOG_FILTER: &str = "warn,quorate_server::peer::dial=error";
 
 impl DevArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let log = crate::logging::start(&self.log_filter, Default::default())?;
+        let filter = Filter::parse(&self.log_filter).map_err(Failure::usage)?;
+        let log = crate::logging::start(&filter.directives, Default::default())?;
+        for slip in &filter.slips {
+            tracing::warn!("{slip}");
+        }
         // Deleted when this function returns.
         let temporary;
         let directory = if let Some(directory) = &self.data_dir {
@@ -67,7 +74,7 @@ impl DevArgs {
             .collect();
         let cluster = cluster.join(",");
         let mut signals = StopSignals::listen()?;
-        let mut servers = Vec::new();
+        let (mut servers, mut endpoints) = (Vec::new(), Vec::new());
         for ((client, peer), n) in ports.iter().zip(1..) {
             let file = ConfigFile {
                 name: Some(format!("dev{n}")),
@@ -85,15 +92,20 @@ impl DevArgs {
                 ..ConfigFile::default()
             };
             let config = file.resolve().context("check the configuration")?;
-            servers.push(
-                Server::start(&config)
-                    .with_context(|| format!("start server dev{n} on port {client}"))?,
-            );
+            match Server::start(&config) {
+                Err(error) if error.is_removed() => {
+                    output::note(format!(
+                        "note: server dev{n} was removed, and does not start"
+                    ));
+                    continue;
+                }
+                started => servers.push(
+                    started.with_context(|| format!("start server dev{n} on port {client}"))?,
+                ),
+            }
+            endpoints.push(format!("http://127.0.0.1:{client}"));
         }
-        let endpoints: Vec<String> = ports
-            .iter()
-            .map(|(client, _)| format!("http://127.0.0.1:{client}"))
-            .collect();
+        anyhow::ensure!(!servers.is_empty(), "all three servers were removed");
         let addresses = servers.iter().map(|server| server.zookeeper_address());
         let addresses: Option<Vec<_>> = addresses.map(|at| Some(at?.to_string())).collect();
         let zookeeper = addresses.map(|addresses| addresses.join(","));
@@ -105,7 +117,8 @@ impl DevArgs {
             })?,
             Format::Table => {
                 output::line(format!(
-                    "three servers are running; their data: {}",
+                    "{} running; their data: {}",
+                    ["one server is", "two servers are", "three servers are"][servers.len() - 1],
                     directory.display()
                 ))?;
                 output::line(format!("export QUORATE_ENDPOINTS={}", endpoints.join(",")))?;
@@ -116,7 +129,7 @@ impl DevArgs {
                 output::line("quorate status   # in another terminal; Ctrl-C here stops them")?;
             }
         }
-        let code = serve(&servers, &mut signals).await;
+        let code = serve(&mut servers, &mut signals).await;
         // Each server would warn that the others are gone.
         drop(log);
         for server in servers {
@@ -148,4 +161,22 @@ impl DevArgs {
         let pairs = (0..SERVERS).map(|n| Ok((port(n * 10)?, port(n * 10 + 1)?)));
         Ok((pairs.collect::<anyhow::Result<_>>()?, Vec::new()))
     }
+}
+
+/// Waits for a signal, or until a server fails. A server that is removed from the cluster stops
+/// alone. The caller shuts the others down.
+async fn serve(servers: &mut Vec<RunningServer>, signals: &mut StopSignals) -> anyhow::Result<u8> {
+    while !servers.is_empty() {
+        let stops = servers.iter().map(|server| Box::pin(server.wait()));
+        let (reason, at) = tokio::select! {
+            _ = signals.next() => break,
+            (reason, at, _) = select_all(stops) => (reason, at),
+        };
+        if !matches!(reason, StopReason::Replica(FatalError::Removed { .. })) {
+            return Err(anyhow::Error::new(reason).context("the server stopped"));
+        }
+        servers.remove(at).shutdown().await;
+        output::note("note: a server was removed from the cluster; the others keep running");
+    }
+    Ok(0)
 }

@@ -19,6 +19,7 @@ use crate::output::{self, Table, or_dash, text_or_dash};
 mod drain;
 mod margin;
 mod plan;
+mod reach;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct MemberArgs {
@@ -180,6 +181,9 @@ impl MemberArgs {
         let status = client.current_status().await?;
         let step = self.step(&status)?;
         let planned = client.change_members(step.change.clone(), true).await?;
+        if matches!(self.verb, Verb::Add(_) | Verb::Update(_)) {
+            reach::warn_of_unreachable(&planned.members);
+        }
         if step.careful.dry_run {
             return context.done(
                 &planned,

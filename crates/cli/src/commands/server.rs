@@ -5,18 +5,21 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use futures_util::FutureExt;
-use futures_util::future::select_all;
 use quorate_server::config::{FoundWith, SnapshotFile, TimingFile, TlsFile, ZooKeeperFile};
-use quorate_server::{ConfigFile, RunningServer, Server, ServerConfig, StopReason};
+use quorate_server::{ConfigError, ConfigFile, RunningServer, Server, ServerConfig, StopReason};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::context::Context;
 use crate::exit::Failure;
+use crate::input::setting;
+use crate::logging::Filter;
 use crate::signals::StopSignals;
 use crate::{input, output};
+use slips::{Findings, Origin};
 
 mod join;
+mod slips;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ServerArgs {
@@ -57,7 +60,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "HOST:PORT,...")]
     join: Option<String>,
     /// Replace a voter by a spare learner after this much silence; 0: never.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS", value_parser = setting::<u64>("replace_silent_after_s"))]
     replace_silent_after_s: Option<u64>,
     /// Distinguishes clusters whose members have the same addresses.
     #[arg(long, value_name = "TEXT")]
@@ -84,23 +87,48 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", help_heading = "TLS")]
     insecure: Option<bool>,
     /// Shortest heartbeat interval [default: 20].
-    #[arg(long, value_name = "MS", help_heading = "Timing")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "Timing",
+        value_parser = setting::<u64>("heartbeat_min_ms")
+    )]
     heartbeat_min_ms: Option<u64>,
     /// Longest heartbeat interval [default: 500].
-    #[arg(long, value_name = "MS", help_heading = "Timing")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "Timing",
+        value_parser = setting::<u64>("heartbeat_max_ms")
+    )]
     heartbeat_max_ms: Option<u64>,
     /// Shortest silence after which a leader is presumed dead [default: 200].
-    #[arg(long, value_name = "MS", help_heading = "Timing")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "Timing",
+        value_parser = setting::<u64>("detection_min_ms")
+    )]
     detection_min_ms: Option<u64>,
     /// Longest silence after which a leader is presumed dead [default: 5000].
-    #[arg(long, value_name = "MS", help_heading = "Timing")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "Timing",
+        value_parser = setting::<u64>("detection_max_ms")
+    )]
     detection_max_ms: Option<u64>,
     /// Bound on the difference between two clocks' rates, in parts per million; the same on all
     /// servers and clients.
     #[arg(long, value_name = "PPM", help_heading = "Timing")]
     clock_drift_ppm: Option<u32>,
     /// A disk that completes no write for this long is stalled; a leader then hands over.
-    #[arg(long, value_name = "MS", help_heading = "Timing")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "Timing",
+        value_parser = setting::<u64>("disk_stall_ms")
+    )]
     disk_stall_ms: Option<u64>,
     /// Take a snapshot after this many log entries.
     #[arg(long, value_name = "COUNT", help_heading = "Storage")]
@@ -113,7 +141,8 @@ pub(crate) struct ServerArgs {
         long,
         value_name = "BYTES",
         allow_negative_numbers = true,
-        help_heading = "Key space"
+        help_heading = "Key space",
+        value_parser = setting::<i64>("quota_backend_bytes")
     )]
     quota_backend_bytes: Option<i64>,
     /// Unit of the retention: `periodic` (time) or `revision` (number of revisions).
@@ -127,7 +156,12 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "INTERVAL", help_heading = "Key space")]
     watch_progress_notify_interval: Option<String>,
     /// Lifetime of a user's token.
-    #[arg(long, value_name = "SECONDS", help_heading = "Key space")]
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        help_heading = "Key space",
+        value_parser = setting::<u64>("auth_token_ttl")
+    )]
     auth_token_ttl: Option<u64>,
     /// Cost of hashing a password, 4 to 31; each step doubles the work.
     #[arg(long, value_name = "COST", help_heading = "Key space")]
@@ -145,17 +179,27 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "USER:HASH", help_heading = "ZooKeeper")]
     zookeeper_super_digest: Option<String>,
     /// Size limit of a request, like `jute.maxbuffer`; at most 8 MiB [default: 1048575].
-    #[arg(long, value_name = "BYTES", help_heading = "ZooKeeper")]
+    #[arg(
+        long,
+        value_name = "BYTES",
+        help_heading = "ZooKeeper",
+        value_parser = setting::<usize>("zookeeper_request_bytes_max")
+    )]
     zookeeper_request_bytes_max: Option<usize>,
     /// Longest session timeout, like `maxSessionTimeout` [default: 40000].
-    #[arg(long, value_name = "MS", help_heading = "ZooKeeper")]
+    #[arg(
+        long,
+        value_name = "MS",
+        help_heading = "ZooKeeper",
+        value_parser = setting::<u64>("zookeeper_session_timeout_ms_max")
+    )]
     zookeeper_session_timeout_ms_max: Option<u64>,
     /// Highest feature level to which this server lets the cluster rise; the current level keeps a
     /// downgrade possible.
     #[arg(long, value_name = "LEVEL")]
     feature_level_max: Option<u32>,
     /// How long a stopping leader waits for its successor.
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = setting::<u64>("shutdown_timeout_ms"))]
     shutdown_timeout_ms: Option<u64>,
     /// Log filter, such as `info` or `quorate_server=debug`.
     #[arg(long, value_name = "FILTER")]
@@ -168,9 +212,16 @@ pub(crate) struct ServerArgs {
 impl ServerArgs {
     pub(crate) async fn run(self, context: &Context) -> anyhow::Result<u8> {
         let check_only = self.check_config;
-        let mut config = self.resolve()?;
+        let (mut config, origin) = self.resolve_with_origin()?;
+        let filter = Filter::parse(&config.log_filter)
+            .map_err(|why| Failure::usage(origin.locate("log_filter", &why)))?;
+        let findings = Findings::of(&config, &filter, &origin);
         if check_only {
             Server::check(&config).context("check the configuration")?;
+            input::refuse_slips(findings.slips)?;
+            for doubt in findings.doubts {
+                output::note(format!("warning: {doubt}"));
+            }
             output::print(&toml::to_string(&ConfigFile::from(&config))?)?;
             return Ok(0);
         }
@@ -179,7 +230,10 @@ impl ServerArgs {
         } else {
             output::Format::Table
         };
-        let log = crate::logging::start(&config.log_filter, format)?;
+        let log = crate::logging::start(&filter.directives, format)?;
+        for finding in findings.slips.iter().chain(&findings.doubts) {
+            tracing::warn!("{finding}");
+        }
         // Read early: after a package upgrade, `/proc/self/exe` names a deleted file.
         let program = std::env::current_exe();
         tune_process();
@@ -203,7 +257,7 @@ impl ServerArgs {
             }
         };
         let code = tokio::select! {
-            code = serve(std::slice::from_ref(&server), &mut signals) => code,
+            code = serve(&server, &mut signals) => code,
             () = refreshing => Ok(0),
         };
         let must_reload =
@@ -225,20 +279,22 @@ impl ServerArgs {
     }
 
     pub(crate) fn resolve(self) -> anyhow::Result<ServerConfig> {
-        let file = match &self.config {
-            None => ConfigFile::default(),
-            Some(path) => {
-                let text =
-                    input::read_text(path).map_err(|error| Failure::unreadable(path, error))?;
-                toml::from_str(&text).map_err(|error| {
-                    Failure::unreadable(path, error.to_string().trim_end())
-                        .with_hint("`quorate server --help` lists the options; in the file `-` is written as `_`")
-                })?
+        Ok(self.resolve_with_origin()?.0)
+    }
+
+    fn resolve_with_origin(self) -> anyhow::Result<(ServerConfig, Origin)> {
+        let (path, flags) = (self.config.clone(), self.flags());
+        let (file, origin) = Origin::read(path, flags)?;
+        match file.resolve() {
+            Ok(config) => Ok((config, origin)),
+            Err(error) => {
+                let (ConfigError::Missing { field, .. }
+                | ConfigError::Invalid { field, .. }
+                | ConfigError::Plaintext { field, .. }) = error;
+                let failure = Failure::usage(origin.locate(field, &error.to_string()));
+                Err(failure).context("check the configuration")
             }
-        };
-        file.overlaid_by(self.flags())
-            .resolve()
-            .context("check the configuration")
+        }
     }
 
     fn flags(self) -> ConfigFile {
@@ -312,16 +368,11 @@ pub(crate) fn tune_process() {
     }
 }
 
-/// Waits for a signal to stop, or until a server stops on its own. The caller shuts the servers
-/// down.
-pub(crate) async fn serve(
-    servers: &[RunningServer],
-    signals: &mut StopSignals,
-) -> anyhow::Result<u8> {
-    let stops = servers.iter().map(|server| Box::pin(server.wait()));
+/// Waits for a signal to stop, or until the server stops on its own. The caller shuts it down.
+async fn serve(server: &RunningServer, signals: &mut StopSignals) -> anyhow::Result<u8> {
     tokio::select! {
         _ = signals.next() => Ok(0),
-        (reason, ..) = select_all(stops) => match reason.is_asked() {
+        reason = server.wait() => match reason.is_asked() {
             true => Ok(0),
             false => Err(anyhow::Error::new(reason).context("the server stopped")),
         },

@@ -9,6 +9,7 @@ use quorate_agent::Config;
 use quorate_agent::resp::{Login, join_address};
 use quorate_server::config::{FoundWith, TlsFile};
 use quorate_server::{ConfigFile, ServerConfig};
+use quorate_settings::{Mistake, Parsed, Reach, Reader};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -34,6 +35,9 @@ pub(crate) struct HostsFile {
     pub(crate) authority_key: String,
     pub(crate) sentinel: Table,
     pub(crate) databases: Table,
+    /// Mistakes in the agent's tables, with their lines in this file.
+    #[serde(skip)]
+    pub(crate) slips: Vec<Mistake>,
 }
 
 /// Whether a name or address is one of this machine's.
@@ -86,14 +90,34 @@ impl HostsFile {
             Failure::unreadable(path, error)
                 .with_hint("`quorate redis init` writes it on one host; copy it to the others")
         })?;
-        // The parser's full error quotes the line, which may have a password.
-        let file: Self = toml::from_str(&text).map_err(|error| {
-            let start = error.span().map_or(0, |span| span.start);
-            let line = text[..start].matches('\n').count() + 1;
-            Failure::unreadable(path, format!("line {line}: {}", error.message()))
+        let agent = Config::reader();
+        let reader = Reader::of::<Self>()
+            .with_units(quorate_times::parse_setting)
+            .with_key_of("sentinel", &agent)
+            .with_key_of("databases", &agent)
+            .with_key::<u16>(&["sentinel", "port"])
+            .with_key::<u16>(&["databases", "redis", "port"]);
+        let Parsed { value, slips } =
+            (reader.read(&text)).map_err(|mistake| Failure::unreadable(path, mistake))?;
+        let file = Self { slips, ..value };
+        file.check().map_err(|why| {
+            let slips = file.slips.iter().map(|slip| format!("; {slip}"));
+            let slips = String::from_iter(slips);
+            Failure::usage(format!("`{}`: {why}{slips}", path.display()))
         })?;
-        (file.check()).map_err(|why| Failure::usage(format!("`{}`: {why}", path.display())))?;
         Ok(file)
+    }
+
+    /// Fails if the other hosts would reach themselves at the address of one.
+    pub(crate) fn check_reach(&self) -> Result<(), String> {
+        let find = |reach| self.hosts.iter().find(|host| Reach::of(host) == reach);
+        match find(Reach::Loopback).zip(find(Reach::Network)) {
+            Some((local, remote)) => Err(format!(
+                "`hosts` has the loopback address `{local}`, where `{remote}` would reach itself; \
+                 write that host's address on the network"
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Checks all that is the same on every host.
@@ -259,7 +283,9 @@ impl HostsFile {
         ]);
         Config::parse(&agent.to_string()).map_err(|error| match error {
             // Its lines are not those of the user's file.
-            quorate_agent::ConfigError::Syntax(error) => anyhow::anyhow!("{}", error.message()),
+            quorate_agent::ConfigError::Syntax(mistake) => {
+                anyhow::Error::msg(self.slips.first().map_or(mistake.cause, Mistake::to_string))
+            }
             error => error.into(),
         })
     }

@@ -23,12 +23,14 @@ mod malformed;
 mod proof;
 mod released;
 mod shards;
+mod slips;
 mod team_nodes;
 mod teams;
 mod text;
 mod tls;
 mod traces;
 mod usage;
+mod wrong_causes;
 
 /// How many servers and nodes all running tests may have together.
 const PROCESSES_MAX: usize = 30;

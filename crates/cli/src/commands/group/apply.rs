@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use quorate_client::api::{BATCH_MAX, GroupSpec};
+use quorate_settings::{Parsed, Reader};
 use quorate_types::{GroupName, Revision};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::all_groups;
@@ -23,6 +24,13 @@ pub(super) struct ApplyArgs {
     file: PathBuf,
     #[command(flatten)]
     careful: Careful,
+}
+
+/// The keys of a TOML file, but for each group's `name`.
+#[derive(Deserialize)]
+struct GroupsFile {
+    #[serde(rename = "group")]
+    _groups: Vec<GroupSpec>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -140,11 +148,24 @@ fn common_prefix(wanted: &[(GroupName, GroupSpec)]) -> String {
 }
 
 fn parse(text: &str, is_toml: bool) -> Result<Vec<(GroupName, GroupSpec)>, String> {
-    let value: Value = if is_toml {
-        toml::from_str(text).map_err(|error| error.to_string())?
-    } else {
-        serde_json::from_str(text).map_err(|error| error.to_string())?
-    };
+    if !is_toml {
+        return parse_groups(serde_json::from_str(text).map_err(|error| error.to_string())?);
+    }
+    let reader = Reader::of::<GroupsFile>()
+        .with_key::<String>(&["group", "name"])
+        .with_units(quorate_times::parse_setting);
+    let Parsed { value, slips } = reader.read(text).map_err(|mistake| mistake.to_string())?;
+    let groups = parse_groups(value);
+    if let (Err(_), Some(slip)) = (&groups, slips.first()) {
+        return Err(slip.to_string());
+    }
+    for slip in slips {
+        output::note(format!("warning: {slip}"));
+    }
+    groups
+}
+
+fn parse_groups(value: Value) -> Result<Vec<(GroupName, GroupSpec)>, String> {
     let items = match value {
         Value::Array(items) => items,
         Value::Object(mut file) if file.len() == 1 => match file.remove("group") {

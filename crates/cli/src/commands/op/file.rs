@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_client::{OperationLimits, OperationPlan, OperationStage};
+use quorate_settings::Reader;
 use serde::{Deserialize, Serialize};
 
 use super::pacing::PacingArgs;
@@ -54,7 +55,10 @@ pub(super) fn parse_per(text: &str) -> Result<(String, u32), String> {
 fn parse(text: &str) -> Result<(OperationPlan, PacingArgs), String> {
     let file: PlanFile = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).map_err(|error| error.to_string()),
-        false => toml::from_str(text).map_err(|error| error.to_string()),
+        false => match Reader::of::<PlanFile>().read(text) {
+            Ok(parsed) => Ok(parsed.value),
+            Err(mistake) => Err(mistake.to_string()),
+        },
     }?;
     let (limits, default) = (file.limits, OperationLimits::default());
     let per_label = match (limits.per, limits.per_label) {

@@ -183,8 +183,9 @@ impl InitArgs {
             authority_key: new_authority_key()?,
             sentinel: settings.sentinel,
             databases: settings.databases,
+            slips: Vec::new(),
         };
-        file.check().map_err(|why| {
+        file.check().and(file.check_reach()).map_err(|why| {
             Failure::usage(why).with_hint("--hosts names the hosts; --help lists the ports")
         })?;
         let text = HEADER.to_owned() + &toml::to_string(&file)?;

@@ -127,6 +127,10 @@ impl RunArgs {
         let context = context.on_host(&profile)?;
         let _log = crate::logging::start(LOG_FILTER, Format::Table)?;
         self.warn_unless_private();
+        let slips = file.slips.iter().map(ToString::to_string);
+        for slip in slips.chain(file.check_reach().err()) {
+            log(&format!("warning: `{}`: {slip}", self.config.display()));
+        }
         crate::commands::server::tune_process();
         let mut server = EmbeddedServer::prepare(&context, &file, &profile).await?;
         let agent = match file.without_redis.contains(&host) {

@@ -1,0 +1,126 @@
+//! Where a server's settings come from, and the mistakes in them with which it still starts.
+
+use std::path::PathBuf;
+
+use quorate_server::{ConfigFile, ServerConfig};
+use quorate_settings::{Reach, Reader, line_of};
+
+use crate::exit::Failure;
+use crate::input;
+use crate::logging::Filter;
+
+/// The settings as they were given.
+pub(super) struct Origin {
+    /// The file's path and text.
+    file: Option<(PathBuf, String)>,
+    /// The flags and variables, as TOML.
+    flags: String,
+    given: ConfigFile,
+}
+
+impl Origin {
+    /// Reads the file, and lays the flags over it.
+    pub(super) fn read(
+        path: Option<PathBuf>,
+        flags: ConfigFile,
+    ) -> Result<(ConfigFile, Self), Failure> {
+        let (mut given, mut file) = (ConfigFile::default(), None);
+        if let Some(path) = path {
+            let text =
+                input::read_text(&path).map_err(|error| Failure::unreadable(&path, error))?;
+            let reader = Reader::of::<ConfigFile>().with_units(quorate_times::parse_setting);
+            let hint =
+                "`quorate server --help` lists the options; in the file `-` is written as `_`";
+            let unreadable = |mistake| Failure::unreadable(&path, mistake).with_hint(hint);
+            given = reader.read(&text).map_err(unreadable)?.value;
+            file = Some((path, text));
+        }
+        let origin = Self {
+            file,
+            flags: toml::to_string(&flags).unwrap_or_default(),
+            given: given.overlaid_by(flags),
+        };
+        Ok((origin.given.clone(), origin))
+    }
+
+    /// Puts the file and the line in front of a message about `key`, if its value is from there.
+    pub(super) fn locate(&self, key: &str, message: &str) -> String {
+        let file = (self.file.as_ref()).filter(|_| line_of(&self.flags, key).is_none());
+        match file.and_then(|(path, text)| Some((path, line_of(text, key)?))) {
+            Some((path, line)) => format!("`{}`: line {line}: {message}", path.display()),
+            None => message.to_owned(),
+        }
+    }
+}
+
+/// A server logs both kinds, and starts.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Mistakes, which `--check-config` refuses.
+    pub(super) slips: Vec<String>,
+    /// Settings that are seldom meant.
+    pub(super) doubts: Vec<String>,
+}
+
+impl Findings {
+    pub(super) fn of(config: &ServerConfig, filter: &Filter, origin: &Origin) -> Self {
+        let mut found = Self::default();
+        let of_filter = |slip: &String| origin.locate("log_filter", slip);
+        found.slips.extend(filter.slips.iter().map(of_filter));
+        // Later the log has the addresses, and `initial_cluster` must stay as it is.
+        let is_new = !std::fs::read_dir(&config.data_dir)
+            .is_ok_and(|entries| entries.flatten().any(|it| it.file_name() != "lost+found"));
+        if is_new {
+            found.check_announced(config, origin);
+            found.check_listening(config, origin);
+        }
+        let key = "watch_progress_notify_interval";
+        if let Some(text) = &origin.given.watch_progress_notify_interval
+            && text.parse::<u32>().is_ok()
+        {
+            let doubt =
+                format!("`{key}` has no unit, so it is {text} hours; write `{text}s` for seconds");
+            found.doubts.push(origin.locate(key, &doubt));
+        }
+        found
+    }
+
+    fn check_announced(&mut self, config: &ServerConfig, origin: &Origin) {
+        let members = &config.initial_cluster;
+        let is_spread = (members.iter()).any(|it| Reach::of(&it.peer_address) == Reach::Network);
+        let is_wrong = |address: &str| Reach::of(address).misleads(is_spread);
+        for member in members {
+            // Clients with endpoints of their own never use the announced address.
+            let (address, list) = match is_wrong(&member.peer_address) {
+                true if members.len() > 1 => (&member.peer_address, &mut self.slips),
+                _ if is_wrong(&member.client_address) => (&member.client_address, &mut self.doubts),
+                _ => continue,
+            };
+            let message = format!(
+                "`initial_cluster` announces `{address}` for member `{}`, where other hosts would \
+                 reach themselves; write the member's address on the network",
+                member.name
+            );
+            list.push(origin.locate("initial_cluster", &message));
+        }
+    }
+
+    fn check_listening(&mut self, config: &ServerConfig, origin: &Origin) {
+        let Some(own) = (config.initial_cluster.iter()).find(|it| it.name == config.name) else {
+            return;
+        };
+        for (key, listen, announced) in [
+            ("peer_listen", config.peer_listen, &own.peer_address),
+            ("client_listen", config.client_listen, &own.client_address),
+        ] {
+            if listen.ip().is_loopback() && Reach::of(announced) == Reach::Network {
+                let message = format!(
+                    "`{key}` is `{listen}`, but other hosts are told to connect to `{announced}`; \
+                     listen on that address, or on 0.0.0.0:{}",
+                    listen.port()
+                );
+                self.doubts.push(origin.locate(key, &message));
+            }
+        }
+    }
+}
