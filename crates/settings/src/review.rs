@@ -61,7 +61,7 @@ impl<'a> Review<'a> {
                 self.check_value(parent, &name, shape, value);
                 continue;
             }
-            let advice = self.advise_on_key(parent, key.get_ref());
+            let advice = self.advise_on_key(parent, key.get_ref(), value.get_ref());
             self.note(key.span().start, format!("unknown key `{name}`; {advice}"));
         }
     }
@@ -119,17 +119,19 @@ impl<'a> Review<'a> {
         }
     }
 
-    fn advise_on_key(&self, parent: Parent<'_>, key: &str) -> String {
+    fn advise_on_key(&self, parent: Parent<'_>, key: &str, value: &DeValue<'_>) -> String {
         let own: Vec<&str> = (parent.shape.fields().iter().map(|(name, _)| *name)).collect();
         let plain = key.to_lowercase().replace('-', "_");
         let all = self.reader.shape.all_keys("");
         // A flag's name joins the table and the key, as in `--peer-tls-ca`.
         let is_flag = |table: &str, name: &str| format!("{table}_{name}") == plain;
-        if let Some((table, name)) = all.iter().find(|(table, name)| is_flag(table, name)) {
+        if let Some((table, name, _)) = all.iter().find(|(table, name, _)| is_flag(table, name)) {
             return format!("write `{name}` {}", place_of(table));
         }
-        let homes = all.iter().filter(|(_, name)| *name == plain);
-        let homes: Vec<String> = homes.map(|(table, _)| place_of(table)).collect();
+        let homes = all
+            .iter()
+            .filter(|(_, name, shape)| *name == plain && is_table(shape) == value.is_table());
+        let homes: Vec<String> = homes.map(|(table, ..)| place_of(table)).collect();
         if homes.is_empty() || own.contains(&plain.as_str()) {
             return advise_among(&plain, &own);
         }
@@ -161,13 +163,20 @@ fn fits(shape: &Shape, value: &DeValue<'_>) -> bool {
     }
 }
 
-/// Suggests the most similar of `words`, or lists them all.
+/// Suggests the most similar of `words`, or those that share a part with `wrong`, or else all.
 fn advise_among(wrong: &str, words: &[&str]) -> String {
     let wrong = wrong.to_lowercase();
     let scored = words.iter().map(|word| (strsim::jaro(&wrong, word), word));
-    match scored.max_by(|a, b| a.0.total_cmp(&b.0)) {
-        Some((score, word)) if score > SIMILARITY_MIN => format!("did you mean `{word}`?"),
-        _ => format!("write one of `{}`", words.join("`, `")),
+    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0));
+    let shares_part =
+        |word: &&str| (word.split('_')).any(|it| wrong.split('_').any(|own| own == it));
+    let close: Vec<&str> = match best.filter(|(score, _)| *score > SIMILARITY_MIN) {
+        Some((_, word)) => vec![word],
+        None => words.iter().copied().filter(shares_part).collect(),
+    };
+    match close.is_empty() {
+        true => format!("write one of `{}`", words.join("`, `")),
+        false => format!("did you mean `{}`?", close.join("` or `")),
     }
 }
 

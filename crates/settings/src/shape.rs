@@ -68,16 +68,18 @@ impl Shape {
         }
     }
 
-    /// Each fixed key at or below this shape, with the dotted name of its table.
-    pub(crate) fn all_keys(&self, table: &str) -> Vec<(String, &'static str)> {
+    /// Each fixed key at or below this shape, between its table's dotted name and its own shape.
+    pub(crate) fn all_keys(&self, table: &str) -> Vec<(String, &'static str, &Self)> {
         match self {
             Self::Names(inner) => inner.all_keys(&crate::join(table, "NAME")),
             Self::List(inner) => inner.all_keys(table),
             _ => {
-                let with_inner = |(key, shape): &(&'static str, Self)| {
-                    once((table.to_owned(), *key)).chain(shape.all_keys(&crate::join(table, key)))
-                };
-                self.fields().iter().flat_map(with_inner).collect()
+                let mut all = Vec::new();
+                for (key, shape) in self.fields() {
+                    all.push((table.to_owned(), *key, shape));
+                    all.extend(shape.all_keys(&crate::join(table, key)));
+                }
+                all
             }
         }
     }

@@ -1,3 +1,5 @@
+//! The mistakes that a reader explains, on a small file of its own.
+
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
@@ -49,6 +51,8 @@ fn a_mistake_names_its_line_its_key_and_the_way_out() {
         ("[tls]\nzzz = 1", 2, "write one of `password`, `strict`"),
         ("[tls]\ncount = 1", 2, "it belongs at the top"),
         ("strict = true", 1, "it belongs in [tls]"),
+        ("[strict]", 1, "write one of `name`"),
+        ("retry_count = 1", 1, "did you mean `count`?"),
         ("tls-strict = true", 1, "write `strict` in [tls]"),
         ("[labels]\ncount = 1", 2, "no effect below [labels]"),
         ("[commands]\nname = 'a'", 2, "it belongs at the top"),

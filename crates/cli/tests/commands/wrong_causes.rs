@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
+use rcgen::{CertificateParams, KeyPair};
 use rustix::process::Signal;
 
 use crate::support::certificates::Authority;
@@ -74,6 +75,30 @@ fn a_wrong_scheme_or_certificate_is_named_with_the_way_out() {
             (cluster.run(&get).err.contains("another protocol")).then_some(())
         });
     });
+}
+
+#[test]
+fn an_expired_server_and_a_peer_port_are_named() {
+    let mut cluster = Cluster::of(1);
+    let home = cluster.directory().to_owned();
+    let authority = Authority::new(&home, "our");
+    cluster.flags = authority.flags("client-tls-", "server", None);
+    let key = KeyPair::from_pem(&fs::read_to_string(home.join("server.key")).unwrap()).unwrap();
+    let mut params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
+    params.not_after = rcgen::date_time_ymd(2020, 1, 2);
+    let expired = params.signed_by(&key, &authority.issuer).unwrap();
+    fs::write(home.join("server.pem"), expired.pem()).unwrap();
+    cluster.start_server(0);
+    let server = cluster.server_command(0);
+    let mut flags = server.get_args().skip_while(|it| *it != "--peer-listen");
+    let peer = format!("http://{}", flags.nth(1).unwrap().display());
+    let secure = cluster.endpoint(0).replace("http://", "https://");
+    for (endpoint, hint) in [(secure, "has expired: renew"), (peer, "not its peer port")] {
+        let mut ask = quorate();
+        ask.args(["status", "--cacert=our-ca.pem", "--endpoints", &endpoint]);
+        ask.arg("--timeout=500ms").current_dir(&home);
+        eventually(hint, || run(&mut ask).err.contains(hint).then_some(()));
+    }
 }
 
 #[test]
