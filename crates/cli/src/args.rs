@@ -1,7 +1,8 @@
 //! The command line: the table of subcommands, and an environment variable for every flag.
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     access, agent, approvals, audit, completion, contend, contract, dev, export, group, guard,
@@ -44,7 +45,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Use keys", &["kv", "lease", "lock", "import", "export"]),
-    ("Control access", &["access", "approvals", "proof"]),
+    ("Control access", &["certs", "access", "approvals", "proof"]),
     (
         "Run servers",
         &[
@@ -71,9 +72,12 @@ pub(crate) enum Command {
     /// Start a cluster, kill its leaders, and check that no two ever led at once.
     ///
     /// Starts three servers and six nodes that contend in 1,000 groups, kills and pauses some of
-    /// them, and checks the record that every node kept of when it believed that it led.
+    /// them, and compares the times at which each node believed that it led.
     Demo(crate::demo::DemoArgs),
-    /// Show the servers, the groups in each phase, and pending operations.
+    /// Say whether the cluster is healthy, and show its servers and groups.
+    ///
+    /// The first line is a verdict: healthy, needs attention, or unavailable. The exit code is 0
+    /// whenever a server answers; scripts read `verdict.state` from `-o json`.
     Status(status::StatusArgs),
     /// Report failovers by cause, and say what to tune.
     Advise(crate::commands::advise::AdviseArgs),
@@ -83,20 +87,22 @@ pub(crate) enum Command {
     Node(node::NodeArgs),
     /// List and end the sessions of nodes and of ZooKeeper's clients.
     Session(session::SessionArgs),
-    /// Say who may do what, and turn access control on.
+    /// Make a CA, and TLS certificates for servers and clients.
+    Certs(crate::commands::certs::CertsArgs),
+    /// Manage users and their roles, and turn access control on.
     #[command(after_help = access::ROLES)]
     Access(access::AccessArgs),
     /// Approve, reject or override changes that wait for approvals.
     Approvals(approvals::ApprovalsArgs),
-    /// Routine work on many nodes: rolling restarts, migrations, compactions.
+    /// Run rolling restarts, migrations and compactions on many nodes.
     Op(op::OpArgs),
-    /// Carry out steps of operations on this node.
+    /// Run the agent, which executes the steps of operations on this node.
     Agent(agent::AgentArgs),
     /// Place, move, split and merge shards.
     Shards(shards::ShardsArgs),
     /// Run replicated Redis or Valkey: create a set, show it, switch its primary, change it.
     Redis(crate::commands::redis::RedisArgs),
-    /// Show, merge or discard the writes that a former leader's successor lacks.
+    /// Show, merge or discard writes that a failover left on the former leader.
     Divergence(crate::commands::divergence::DivergenceArgs),
     /// Show or pin the cluster's mode under load, and limit a user's requests.
     Overload(crate::commands::overload::OverloadArgs),
@@ -106,10 +112,10 @@ pub(crate) enum Command {
     Proof(proof::ProofArgs),
     /// Read, write and watch keys.
     Kv(kv::KvArgs),
-    /// Leases: attached keys are deleted when the lease ends.
+    /// Grant, renew and revoke leases. A lease's keys are deleted when it ends.
     Lease(lease::LeaseArgs),
     /// Run COMMAND while holding a lock.
-    #[command(after_help = lock::EXAMPLES)]
+    #[command(after_help = lock::HELP)]
     Lock(lock::LockArgs),
     /// Save the state to a file, inspect it, or start a new cluster from it.
     Snapshot(snapshot::SnapshotArgs),
@@ -121,17 +127,18 @@ pub(crate) enum Command {
     Export(export::ExportArgs),
     /// List, add, replace, drain and remove servers.
     Member(member::MemberArgs),
-    /// Make another server the leader.
+    /// Make another server the leading server.
     TransferLeader(status::TransferLeaderArgs),
     /// Explain why a node leads a group, and why the others do not.
     Why(why::WhyArgs),
     /// Elect a leader in a group or in shards whose newest data may be gone.
     ///
-    /// A poll waits for as long as too few nodes with the data answer. This shows which groups are
-    /// blocked in this way, who would lead, and from which position on writes would be lost. Only
-    /// --yes changes anything. It needs the right to a forced transfer.
+    /// An election waits while too few of the nodes with the data answer. This command shows which
+    /// groups are blocked in this way, who would lead, and after which position writes would be
+    /// lost. In a script, it changes something only with --yes. It needs the permission for a
+    /// forced transfer.
     AcceptLoss(crate::commands::accept_loss::AcceptLossArgs),
-    /// Print the transitions of a tenure, and who starts and approves each.
+    /// Print the phases of a leadership, and who may change each to the next.
     Contract(contract::ContractArgs),
     /// Run COMMAND for each group that this node leads, while it leads.
     ///
@@ -144,8 +151,8 @@ pub(crate) enum Command {
     /// the servers this command gives up after --timeout, and the session ends after its TTL.
     #[command(visible_alias = "elect")]
     Contend(contend::ContendArgs),
-    /// Measure how fast servers answer: ours, or those of any etcd
-    #[command(after_help = crate::bench::EXAMPLES)]
+    /// Measure the throughput and latency of Quorate's or etcd's servers.
+    #[command(after_help = crate::bench::HELP)]
     Bench(crate::bench::BenchArgs),
     /// Print a completion script for a shell.
     Completion(completion::CompletionArgs),
@@ -243,6 +250,17 @@ fn quoted_variable(command: &clap::Command) -> Option<String> {
     found.or_else(|| command.get_subcommands().find_map(quoted_variable))
 }
 
+/// Whether the environment, and not the command line, asks for a dry run.
+fn inherits_dry_run(matches: &ArgMatches) -> bool {
+    match matches.subcommand() {
+        Some((_, matches)) => inherits_dry_run(matches),
+        None => {
+            matches!(matches.try_get_one("dry_run"), Ok(Some(true)))
+                && matches.value_source("dry_run") == Some(ValueSource::EnvVariable)
+        }
+    }
+}
+
 /// Parses the command line; exits with code 2 if it is wrong.
 pub(crate) fn parse() -> Cli {
     let mut command = command();
@@ -250,7 +268,12 @@ pub(crate) fn parse() -> Cli {
         let message = format!("the value of `{name}` includes quotes: write `{name}=value`");
         command.error(ErrorKind::InvalidValue, message).exit();
     }
-    let matches = command.get_matches();
+    // Finding each command's examples takes longer than parsing, so only the help waits for it.
+    let matches = (command.try_get_matches())
+        .unwrap_or_else(|_| crate::help::with_examples(self::command()).get_matches());
+    if inherits_dry_run(&matches) {
+        crate::output::note("warning: QUORATE_DRY_RUN is set, so this command changes nothing");
+    }
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
 }
 

@@ -33,7 +33,7 @@ use crate::flags::duration;
 use crate::output::{self, Format, Table};
 
 /// The end of `quorate bench --help`.
-pub(crate) const EXAMPLES: &str = "\
+pub(crate) const HELP: &str = "\
 A case is an operation and a number, mostly how many are under way at a time:
   put@N           write a key
   range@N         read a key, linearizable
@@ -63,13 +63,7 @@ Floods run only if named, and show what a lease and a quiet writer feel:
   flood-read@N    read 40,000 keys
   flood-watch@N   watch 40,000 old changes
   flood-list@N    list 1,000 groups, by the native API
-  flood-groups@N  watch 10,000 groups until their snapshot has arrived
-
-Examples:
-  quorate bench put@1 put@128
-  quorate bench compare --with etcd --runs 5 put@1 put@128
-  quorate bench compare --with zookeeper put@128 fill@100000
-  quorate bench growth --picture growth.svg";
+  flood-groups@N  watch 10,000 groups until their snapshot has arrived";
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]

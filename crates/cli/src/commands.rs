@@ -6,6 +6,7 @@ pub(crate) mod advise;
 pub(crate) mod agent;
 pub(crate) mod approvals;
 pub(crate) mod audit;
+pub(crate) mod certs;
 pub(crate) mod completion;
 pub(crate) mod contend;
 pub(crate) mod contract;
@@ -65,6 +66,7 @@ pub(crate) fn run<'a>(
         Command::Divergence(divergence) => Box::pin(divergence.run(context)),
         Command::Overload(overload) => Box::pin(overload.run(context)),
         Command::Audit(audit) => Box::pin(audit.run(context)),
+        Command::Certs(certs) => Box::pin(certs.run(context)),
         Command::Proof(proof) => Box::pin(proof.run(context)),
         Command::Kv(kv) => Box::pin(kv.run(context)),
         Command::Lease(lease) => Box::pin(lease.run(context)),

@@ -212,7 +212,26 @@ impl Context {
         })
     }
 
-    /// Asks for confirmation, if standard input is a terminal.
+    /// Call this before a destructive change, and return exit code 0 without the change if it is
+    /// false. It prints a dry run, or asks at a terminal.
+    ///
+    /// `action` looks at what would be changed, fails if the change would, and completes "would
+    /// ...". It is not awaited in a script, which therefore needs no permission to look.
+    pub(crate) async fn proceeds(
+        &self,
+        careful: Careful,
+        action: impl Future<Output = anyhow::Result<String>>,
+    ) -> anyhow::Result<bool> {
+        if careful.dry_run {
+            self.say(&format!("would {}", action.await?))?;
+        } else if careful.asks() {
+            let question = format!("This will {}. Go on?", action.await?);
+            self.confirm(careful, &question).await?;
+        }
+        Ok(!careful.dry_run)
+    }
+
+    /// The question of [`proceeds`](Self::proceeds), for a command that prints its own dry run.
     pub(crate) async fn confirm(&self, careful: Careful, question: &str) -> anyhow::Result<()> {
         if !careful.asks() {
             return Ok(());

@@ -59,21 +59,22 @@ pub(crate) struct Global {
     pub(crate) timeout: Duration,
 }
 
-/// Flags of commands that change something.
+/// The flags of every destructive command. See
+/// [`Context::proceeds`](crate::context::Context::proceeds).
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(crate) struct Careful {
-    /// Show what would be done, without doing it.
+    /// Show what would happen, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask for confirmation. Without a terminal on standard input, commands never ask.
+    /// Do not ask for confirmation. Commands ask only at a terminal.
     #[arg(short, long)]
     pub(crate) yes: bool,
 }
 
 impl Careful {
-    /// Whether the user is asked for confirmation.
+    /// Whether the user is asked for confirmation: somebody must see the question, and answer it.
     pub(crate) fn asks(self) -> bool {
-        !self.yes && std::io::stdin().is_terminal()
+        !self.yes && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
     }
 }
 

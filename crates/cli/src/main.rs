@@ -24,6 +24,7 @@ mod logging;
 mod output;
 mod plan;
 mod signals;
+mod verdict;
 mod watching;
 
 use std::process::ExitCode;

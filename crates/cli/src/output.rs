@@ -261,6 +261,23 @@ pub(crate) fn join(items: impl IntoIterator<Item = impl ToString>, separator: &s
     Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(separator)
 }
 
+/// "1 key" or "3 keys".
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// How many names [`some_of`] shows.
+pub(crate) const NAMES_SHOWN: usize = 5;
+
+/// The first few of `total` names: "a, b and 7 more".
+pub(crate) fn some_of(names: impl IntoIterator<Item = impl ToString>, total: usize) -> String {
+    let shown = join(names.into_iter().take(NAMES_SHOWN), ", ");
+    match total.saturating_sub(NAMES_SHOWN) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 /// Labels as `name=value`.
 pub(crate) fn labels(labels: &BTreeMap<String, String>, separator: &str) -> String {
     let pairs = labels.iter().map(|(name, value)| format!("{name}={value}"));

@@ -4,15 +4,15 @@ use quorate_client::api::BlockedList;
 
 use crate::context::{Context, group_name};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output::{self, Format, Table, or_dash};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AcceptLossArgs {
     /// A group, or a set of shards.
     name: String,
-    /// Accept the loss. Without this flag, only show what may be lost.
-    #[arg(short, long)]
-    yes: bool,
+    #[command(flatten)]
+    careful: Careful,
     /// Only for groups that have not changed since this revision, which the preview printed.
     #[arg(long, value_name = "REVISION", requires = "yes")]
     seen: Option<u64>,
@@ -22,7 +22,13 @@ impl AcceptLossArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (name, client) = (group_name(&self.name)?, context.client()?);
         let blocked = client.blocked_groups(&name).await?;
-        if !self.yes {
+        let electable = blocked
+            .groups
+            .iter()
+            .filter(|group| group.survivor.is_some())
+            .count();
+        let asks = self.careful.asks() && electable > 0 && context.format() != Format::Json;
+        if self.careful.dry_run || !(self.careful.yes || asks) {
             return context.print(&blocked, preview);
         }
         if blocked.groups.is_empty() {
@@ -34,6 +40,11 @@ impl AcceptLossArgs {
         if context.format() != Format::Json {
             print_table(&blocked)?;
         }
+        let question = format!(
+            "This will elect {}, and lose all writes after these positions. Go on?",
+            output::counted(electable, "leader")
+        );
+        context.confirm(self.careful, &question).await?;
         let seen = self.seen.map_or(blocked.revision, quorate_client::Revision);
         let done = client.accept_loss(&name, seen).await?;
         let said = format!(

@@ -1,5 +1,6 @@
 //! `quorate access`: who may do what.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::Path;
 use std::time::Duration;
@@ -27,13 +28,7 @@ Roles, for groups whose names start with PREFIX, or for the whole cluster:
   approver  approves changes that others ask for
   admin     does everything, also with servers, users and keys; takes no PREFIX
 
-A user is the common name of a client certificate (--cert), or has a password (--user).
-
-Examples:
-  quorate access grant ada admin
-  quorate access grant db-7 node orders/
-  quorate access check db-7 transfer orders/1
-  quorate access enable";
+A user is the common name of a client certificate (--cert), or has a password (--user).";
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AccessArgs {
@@ -57,7 +52,12 @@ enum Verb {
     /// Give a user a role.
     Grant(RoleArgs),
     /// Take a role away from a user.
-    Revoke(RoleArgs),
+    Revoke {
+        #[command(flatten)]
+        role: RoleArgs,
+        #[command(flatten)]
+        careful: Careful,
+    },
     /// Show all users' roles, and whether access control is on.
     List,
     /// Say whether a user may do something; the exit code is 0 or 1.
@@ -70,7 +70,7 @@ enum Verb {
         #[arg(default_value = "", hide_default_value = true)]
         group: String,
     },
-    /// Make an action need the approval of others, or with `--approvals 0`, no longer.
+    /// Require approvals for an action. `--approvals 0` removes the rule.
     Require {
         /// The action, such as `forced-transfer`; a wrong name lists them all.
         action: Action,
@@ -80,7 +80,7 @@ enum Verb {
         /// The role that they need.
         #[arg(long, value_name = "ROLE", default_value = "approver")]
         from: AccessRole,
-        /// What is not approved within this time is dropped.
+        /// Drop a change that is not approved within this time.
         #[arg(long, value_name = "TIME", default_value = "1d", value_parser = duration)]
         within: Duration,
     },
@@ -108,6 +108,8 @@ enum Verb {
     ReleaseName {
         /// Name of the node.
         node: String,
+        #[command(flatten)]
+        careful: Careful,
     },
     /// Remove a user with all roles.
     RemoveUser {
@@ -152,7 +154,9 @@ impl AccessArgs {
                 let (user, role, on) = (&args.user, args.role, reach(&args.prefix));
                 context.done(&done, &format!("`{user}` is {role} of {on}"))
             }
-            Verb::Revoke(args) => revoke(context, &client, args.role()?).await,
+            Verb::Revoke { role, careful } => {
+                revoke(context, &client, role.role()?, *careful).await
+            }
             Verb::List => context.print(&client.list_access().await?, print_list),
             Verb::Check {
                 user: name,
@@ -186,24 +190,8 @@ impl AccessArgs {
                 }
                 context.done(&done, &said)
             }
-            Verb::Enable { careful } => {
-                if careful.dry_run {
-                    return context.say("would turn access control on");
-                }
-                let question = "Turn access control on? Callers without a role are then refused.";
-                context.confirm(*careful, question).await?;
-                let done = client.change_access(AccessChange::Enable).await?;
-                context.done(&done, "access control is on, also for the key space")
-            }
-            Verb::Disable { careful } => {
-                if careful.dry_run {
-                    return context.say("would turn access control off");
-                }
-                let question = "Turn access control off? Then anybody may do everything.";
-                context.confirm(*careful, question).await?;
-                let done = client.change_access(AccessChange::Disable).await?;
-                context.done(&done, "access control is off")
-            }
+            Verb::Enable { careful } => switch(context, &client, true, *careful).await,
+            Verb::Disable { careful } => switch(context, &client, false, *careful).await,
             Verb::AddUser { user: name } => {
                 user(name)?;
                 client.kv().add_user(name, &password(name).await?).await?;
@@ -221,30 +209,128 @@ impl AccessArgs {
                 let said = format!("the password of `{name}` is changed");
                 context.done(&json!({ "user": name }), &said)
             }
-            Verb::ReleaseName { node } => {
-                let done = client
-                    .release_name(&crate::context::node_name(node)?)
-                    .await?;
-                context.done(&done, &format!("the name `{node}` is free"))
+            Verb::ReleaseName { node, careful } => {
+                release_name(context, &client, node, *careful).await
             }
-            Verb::RemoveUser {
-                user: name,
-                careful,
-            } => {
-                if careful.dry_run {
-                    return context.say(&format!("would remove user `{name}`"));
-                }
-                let question = format!("Remove user `{name}` with all roles?");
-                context.confirm(*careful, &question).await?;
-                client.kv().delete_user(name).await?;
-                context.done(&json!({ "user": name }), &format!("removed user `{name}`"))
+            Verb::RemoveUser { user, careful } => {
+                remove_user(context, &client, user, *careful).await
             }
         }
     }
 }
 
+/// Turns access control on or off.
+async fn switch(
+    context: &Context,
+    client: &Client,
+    is_on: bool,
+    careful: Careful,
+) -> anyhow::Result<u8> {
+    let action = async {
+        let list = client.list_access().await?;
+        let users = BTreeSet::from_iter(list.roles.iter().map(|role| &role.user));
+        let names = output::some_of(&users, users.len());
+        Ok(match (list.enabled, is_on) {
+            (true, true) => "leave access control on".to_owned(),
+            (false, false) => "leave access control off".to_owned(),
+            (true, false) => {
+                "turn access control off, so that anybody may do everything".to_owned()
+            }
+            (false, true) if users.is_empty() => {
+                "turn access control on, although no user has a role".to_owned()
+            }
+            (false, true) => format!(
+                "turn access control on, and refuse callers without a role; these have one: {names}"
+            ),
+        })
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
+    let (change, said) = match is_on {
+        true => (
+            AccessChange::Enable,
+            "access control is on, also for the key space",
+        ),
+        false => (AccessChange::Disable, "access control is off"),
+    };
+    context.done(&client.change_access(change).await?, said)
+}
+
+async fn release_name(
+    context: &Context,
+    client: &Client,
+    node: &str,
+    careful: Careful,
+) -> anyhow::Result<u8> {
+    let name = crate::context::node_name(node)?;
+    let action = async {
+        let nodes = client.list_nodes().await?.nodes;
+        let agents = client.describe_operations(None).await?.agents;
+        let is_used = (nodes.iter()).any(|node| node.spec.name == name && node.session.is_some())
+            || (agents.iter()).any(|agent| agent.view.node == name && agent.is_present);
+        // The servers list no owners of names.
+        let user = if is_used { "a running" } else { "no running" };
+        Ok(format!(
+            "free the name `{node}`, if a user owns it; {user} node or agent has that name"
+        ))
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
+    let done = client.release_name(&name).await?;
+    context.done(&done, &format!("the name `{node}` is free"))
+}
+
+async fn remove_user(
+    context: &Context,
+    client: &Client,
+    name: &str,
+    careful: Careful,
+) -> anyhow::Result<u8> {
+    let action = async {
+        let roles = client.list_access().await?.roles;
+        let own = roles.iter().filter(|role| role.user.as_str() == name);
+        let own = Vec::from_iter(
+            own.map(|role| format!("{} of {}", role.grant.role, reach(&role.grant.prefix))),
+        );
+        Ok(match own.len() {
+            // The servers list only users who have a role.
+            0 => format!("remove user `{name}`, if there is one; it has no role"),
+            count => format!(
+                "remove user `{name}`, who is {}",
+                output::some_of(own, count)
+            ),
+        })
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
+    client.kv().delete_user(name).await?;
+    context.done(&json!({ "user": name }), &format!("removed user `{name}`"))
+}
+
 /// Takes a grant away, and says if the user keeps its rights for another reason.
-async fn revoke(context: &Context, client: &Client, role: UserRole) -> anyhow::Result<u8> {
+async fn revoke(
+    context: &Context,
+    client: &Client,
+    role: UserRole,
+    careful: Careful,
+) -> anyhow::Result<u8> {
+    let action = async {
+        let UserRole { user, grant } = &role;
+        let (name, on) = (grant.role, reach(&grant.prefix));
+        if !client.list_access().await?.roles.contains(&role) {
+            let failure = Failure::usage(format!("`{user}` is not {name} of {on}"));
+            return Err(failure
+                .with_hint("`quorate access list` lists the roles")
+                .into());
+        }
+        Ok(format!("take the role {name} of {on} away from `{user}`"))
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
     let done = client
         .change_access(AccessChange::Revoke(role.clone()))
         .await?;

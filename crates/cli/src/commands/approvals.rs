@@ -24,17 +24,19 @@ enum Verb {
         /// Number of the change.
         number: u64,
     },
-    /// Approve a change. The last approval makes it.
+    /// Approve a change. It is applied once it has all its approvals.
     Approve {
         /// Number of the change.
         number: u64,
     },
-    /// Drop a change: somebody else's, or your own.
+    /// Reject a change, or withdraw your own.
     Reject {
         /// Number of the change.
         number: u64,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Make a change without the missing approvals. For administrators, in an emergency.
+    /// Apply a change without the missing approvals. For administrators, in an emergency.
     ///
     /// `quorate status` shows it to everybody for seven days.
     Override {
@@ -66,7 +68,15 @@ impl ApprovalsArgs {
                 };
                 context.done(&decided, &said)
             }
-            Verb::Reject { number } => {
+            Verb::Reject { number, careful } => {
+                let action = async {
+                    let changes = client.list_changes().await?;
+                    let WaitingChange { by, what, .. } = find(&changes, *number)?;
+                    Ok(format!("drop change {number} of {by}: {what}"))
+                };
+                if !context.proceeds(*careful, action).await? {
+                    return Ok(0);
+                }
                 let id = ChangeNumber(*number);
                 let decided = client.decide_change(id, Decision::Reject).await?;
                 context.done(&decided, &format!("change {number} is dropped"))
@@ -78,11 +88,10 @@ impl ApprovalsArgs {
             } => {
                 let changes = client.list_changes().await?;
                 let what = &find(&changes, *number)?.what;
-                if careful.dry_run {
-                    return context.say(&format!("would {what} without approval"));
+                let action = async { Ok(format!("{what} without approval")) };
+                if !context.proceeds(*careful, action).await? {
+                    return Ok(0);
                 }
-                let question = format!("Really {what}, without the missing approvals?");
-                context.confirm(*careful, &question).await?;
                 let reason = reason.clone();
                 let decision = Decision::Override { reason };
                 let decided: Decided = client

@@ -25,7 +25,7 @@ use quorate_types::WallTime;
 use self::query::show;
 use crate::clock;
 use crate::context::{Context, group_name, node_name};
-use crate::flags::{duration, shown};
+use crate::flags::{Careful, duration, shown};
 use crate::output::{self, Format, Table};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -36,35 +36,38 @@ pub(crate) struct AuditArgs {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
-    /// Record changes from now on.
+    /// Turn the audit log on.
     On,
-    /// Stop recording. What was recorded stays.
-    Off,
-    /// Show whether changes are recorded, how many were, and for how long they are kept.
+    /// Turn the audit log off. Its items stay.
+    Off(Careful),
+    /// Show whether the audit log is on, its size, and for how long it is kept.
     Status,
-    /// Set for how long the audit log is kept.
+    /// Set for how long the audit log is kept. Older items are deleted.
     Keep {
         /// How long, such as `90d`, or `forever`.
         #[arg(value_name = "TIME", value_parser = keeping)]
         kept: Keeping,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Show everything that was recorded.
+    /// Show the whole audit log.
+    #[command(visible_alias = "list")]
     All(When),
-    /// Show who led a group, and the orders that name it.
+    /// Show who led a group, and the requests that changed it.
     Group {
         /// The group.
         group: String,
         #[command(flatten)]
         when: When,
     },
-    /// Show what a node led, and the ends of its sessions.
+    /// Show which groups a node led, and when its sessions ended.
     Node {
         /// The node.
         node: String,
         #[command(flatten)]
         when: When,
     },
-    /// Show what a user ordered, and what was ordered about the user.
+    /// Show the changes that a user made, and changes of the user's rights.
     User {
         /// The user.
         user: String,
@@ -83,11 +86,13 @@ enum Verb {
     RecordKeys {
         /// The prefix.
         prefix: String,
-        /// No longer record them.
+        /// Stop recording them.
         #[arg(long)]
         off: bool,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Show the elections of the servers, and changes of them.
+    /// Show the elections of the leading server, and changes of membership.
     Elections(When),
     /// Save the audit log with a signed checkpoint, to verify it elsewhere.
     Export {
@@ -97,7 +102,7 @@ enum Verb {
         /// Where to write it: one JSON object a line.
         file: PathBuf,
     },
-    /// Save one item with a proof that it is in the audit log, which shows no other item.
+    /// Save one item with a proof that it is in the audit log. The proof reveals no other item.
     Prove {
         /// The item's number, as in `-o json`.
         number: u64,
@@ -106,14 +111,14 @@ enum Verb {
     },
     /// Check that nothing in the audit log was changed, dropped or added.
     Verify(verify::VerifyArgs),
-    /// Watch from outside that no server rewrites the audit log, and fail if one does.
+    /// Check the audit log from outside at intervals, and fail if a server rewrites it.
     Witness {
-        /// Keeps the newest checkpoint that was seen.
+        /// File that stores the newest checkpoint.
         file: PathBuf,
-        /// Look once instead of again and again.
+        /// Check once, and exit.
         #[arg(long)]
         once: bool,
-        /// How long to wait between two looks.
+        /// Time between two checks.
         #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
         every: Duration,
         /// Accept only checkpoints signed with these keys, saved by `quorate proof keys`.
@@ -184,19 +189,9 @@ impl AuditArgs {
                 let done = client()?.change_access(AccessChange::Record(true)).await?;
                 context.done(&done, "changes are recorded from now on")
             }
-            Verb::Off => {
-                let done = client()?.change_access(AccessChange::Record(false)).await?;
-                context.done(
-                    &done,
-                    "changes are no longer recorded; what was recorded stays",
-                )
-            }
+            Verb::Off(careful) => turn_off(context, *careful).await,
             Verb::Status => status(context).await,
-            Verb::Keep { kept } => {
-                let change = AccessChange::KeepRecord { kept_ms: kept.0 };
-                let done = client()?.change_access(change).await?;
-                context.done(&done, &format!("the audit log is kept {kept}"))
-            }
+            Verb::Keep { kept, careful } => keep(context, *kept, *careful).await,
             Verb::All(when) => show(context, None, when).await,
             Verb::Group { group, when } => {
                 show(context, Some(Subject::Group(group_name(group)?)), when).await
@@ -211,11 +206,25 @@ impl AuditArgs {
                 let key = recorded_key.clone().into_bytes();
                 show(context, Some(Subject::Key(key)), when).await
             }
-            Verb::RecordKeys { prefix, off } => {
+            Verb::RecordKeys {
+                prefix,
+                off,
+                careful,
+            } => {
                 if *off {
                     prefixes::check_uncovered(&client()?, prefix).await?;
                 } else {
                     prefixes::note_if_no_path(prefix);
+                }
+                let careful = Careful {
+                    yes: careful.yes || !off,
+                    ..*careful
+                };
+                if !context
+                    .proceeds(careful, recording(context, prefix, *off))
+                    .await?
+                {
+                    return Ok(0);
                 }
                 let change = AccessChange::RecordKeys {
                     prefix: prefix.clone(),
@@ -242,6 +251,65 @@ impl AuditArgs {
             } => witness::follow(context, file, (!once).then_some(*every), keys.as_deref()).await,
         }
     }
+}
+
+async fn turn_off(context: &Context, careful: Careful) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let action = async {
+        let page = query::summary(&client).await?;
+        Ok(match page.is_on {
+            true => format!(
+                "turn the audit log off after {} items, which stay",
+                page.size
+            ),
+            false => "leave the audit log off".to_owned(),
+        })
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
+    let done = client.change_access(AccessChange::Record(false)).await?;
+    context.done(
+        &done,
+        "changes are no longer recorded; what was recorded stays",
+    )
+}
+
+async fn keep(context: &Context, kept: Keeping, careful: Careful) -> anyhow::Result<u8> {
+    let client = context.client()?;
+    let action = async {
+        let page = query::summary(&client).await?;
+        let change = format!(
+            "keep the audit log {kept} instead of {}",
+            Keeping(page.kept_ms)
+        );
+        let Some(kept_ms) = kept.0 else {
+            return Ok(change);
+        };
+        let items = page.size.saturating_sub(page.complete_from);
+        let oldest = super::approvals::at(clock::wall().0.saturating_sub(kept_ms));
+        Ok(format!(
+            "{change}, and delete those of its {items} items that are from before {oldest} UTC"
+        ))
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
+    }
+    let change = AccessChange::KeepRecord { kept_ms: kept.0 };
+    let done = client.change_access(change).await?;
+    context.done(&done, &format!("the audit log is kept {kept}"))
+}
+
+/// What `record-keys` would do.
+async fn recording(context: &Context, prefix: &str, is_off: bool) -> anyhow::Result<String> {
+    let recorded = query::summary(&context.client()?).await?.key_prefixes;
+    let verb = match (recorded.iter().any(|known| known == prefix), is_off) {
+        (true, true) => "stop recording",
+        (true, false) => "go on recording",
+        (false, true) => "still not record",
+        (false, false) => "record",
+    };
+    Ok(format!("{verb} changes of keys below {prefix:?}"))
 }
 
 async fn status(context: &Context) -> anyhow::Result<u8> {

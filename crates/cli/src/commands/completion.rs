@@ -38,6 +38,8 @@ fn visible(command: &clap::Command) -> clap::Command {
         .cloned()
         .collect();
     clap::Command::new("quorate")
+        .about(command.get_about().cloned().unwrap_or_default())
+        .after_help(command.get_after_help().cloned().unwrap_or_default())
         .version(env!("CARGO_PKG_VERSION"))
         .args(flags)
         .subcommands(shown)
@@ -52,7 +54,8 @@ pub(crate) struct ManArgs {
 impl ManArgs {
     pub(crate) fn run(&self) -> anyhow::Result<u8> {
         std::fs::create_dir_all(&self.directory)?;
-        clap_mangen::generate_to(visible(&args::command()), &self.directory)?;
+        let command = crate::help::with_examples(visible(&args::command()));
+        clap_mangen::generate_to(command, &self.directory)?;
         Ok(0)
     }
 }

@@ -39,24 +39,23 @@ enum Verb {
         #[arg(long)]
         all: bool,
     },
-    /// Show one, and on its node's host the first held writes.
+    /// Show a divergence. On the host of its node, also show the first held writes.
     Show {
         /// Number of the divergence.
         id: u64,
     },
-    /// Merge the held writes, by the rules on their node.
+    /// Apply the held writes to the current leader, following the merge rules on their node.
     Merge {
         #[command(flatten)]
         ordered: Ordered,
-        /// Show what would be done, without doing it.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Give up the held writes, and close the divergence.
+    /// Discard the held writes, and close the divergence.
     Discard {
         #[command(flatten)]
         ordered: Ordered,
-        /// Close it without its node, as when that is gone for good.
+        /// Close the divergence without waiting for its node, for example if the node is gone.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -178,8 +177,8 @@ impl DivergenceArgs {
                     (describe(&found) + &writes::first_held(&found, Listing::Outcomes)).lines(),
                 )
             }
-            Verb::Merge { ordered, dry_run } => {
-                let order = if *dry_run {
+            Verb::Merge { ordered, careful } => {
+                let order = if careful.dry_run {
                     DivergenceOrder::DryRun
                 } else {
                     DivergenceOrder::Merge
@@ -187,6 +186,12 @@ impl DivergenceArgs {
                 let mut done = find(&client, ordered.id).await?;
                 // Scripts may repeat the command.
                 if done.tail.state != TailState::Resolved {
+                    if !careful.dry_run && done.tail.state == TailState::Saved {
+                        let (tail, held) = (&done.tail, done.tail.counts.held);
+                        let (node, shard) = (&tail.node, &tail.shard.name);
+                        let question = format!("Merge {held} held writes of {node} into {shard}?");
+                        context.confirm(*careful, &question).await?;
+                    }
                     done = steer(&client, &done, order, ordered.wait).await?;
                 }
                 let text = match done.tail.preview {

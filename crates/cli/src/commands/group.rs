@@ -64,7 +64,7 @@ enum Verb {
         #[command(flatten)]
         careful: Careful,
     },
-    /// Delete a group, after its holder has stopped.
+    /// Delete a group, once its leader has stopped.
     Delete {
         /// Name of the group.
         group: String,
@@ -83,7 +83,7 @@ struct CreateArgs {
     groups: Vec<String>,
     #[command(flatten)]
     spec: SpecArgs,
-    /// Show what would be done, without doing it.
+    /// Show what would happen, and change nothing.
     #[arg(long)]
     dry_run: bool,
 }
@@ -97,7 +97,7 @@ struct UpdateArgs {
     /// Only if the spec was last changed at this revision, as in `quorate group show`.
     #[arg(long, value_name = "REVISION")]
     if_revision: Option<u64>,
-    /// Show what would be done, without doing it.
+    /// Show what would happen, and change nothing.
     #[arg(long)]
     dry_run: bool,
 }
@@ -330,19 +330,23 @@ async fn delete(
 ) -> anyhow::Result<u8> {
     let name = group_name(group)?;
     let client = context.client()?;
-    if careful.dry_run {
+    let action = async {
         let view = client.get_group(&name).await?.group;
-        return context.say(&format!(
-            "would delete group `{name}`, held by {}",
-            or_dash(view.state.node.as_ref())
-        ));
+        let found = view.spec_revision;
+        if let Some(expected) = if_revision.filter(|expected| *expected != found.0) {
+            let message = format!(
+                "delete group `{name}`: its spec was last changed at revision {found}, not {expected}"
+            );
+            return Err(Failure::new(Code::Conflict, message).into());
+        }
+        Ok(match view.state.node {
+            Some(node) => format!("delete group `{name}`, and make `{node}` stop leading it"),
+            None => format!("delete group `{name}`, which has no leader"),
+        })
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
     }
-    context
-        .confirm(
-            careful,
-            &format!("Delete group `{name}`? Its holder must stop leading."),
-        )
-        .await?;
     let done = client
         .delete_group(&name, if_revision.map(Revision))
         .await?;

@@ -40,7 +40,7 @@ These steps never leave two leaders (docs/guides/moving-from-etcd.md):
      that only this command knows (--from-user).
   3. Send SIGUSR1 to this command, or start it again with --cut-over. It waits until everything is
      copied, and compares both sides.
-  4. When it says so, point the clients at the destination. Never let them write to the source again.
+  4. When it says so, point the clients at the destination. They must never write to the source.
 
 To go back, run the same command with --from and --to exchanged.";
 

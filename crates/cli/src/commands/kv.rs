@@ -27,13 +27,19 @@ pub(crate) struct KvArgs {
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
     /// Read keys.
-    #[command(after_help = read::EXAMPLES)]
     Get(read::GetArgs),
+    /// List keys, without their values.
+    List {
+        /// Only keys that start with this.
+        #[arg(default_value = "", hide_default_value = true)]
+        prefix: String,
+        /// Maximum number of keys.
+        #[arg(long, value_name = "COUNT")]
+        limit: Option<u64>,
+    },
     /// Write a value.
-    #[command(after_help = write::PUT_EXAMPLES)]
     Put(write::PutArgs),
     /// Delete keys.
-    #[command(after_help = write::DEL_EXAMPLES)]
     Del {
         #[command(flatten)]
         del: write::DelArgs,
@@ -44,7 +50,7 @@ enum Verb {
     #[command(after_help = script::HELP)]
     Txn(script::Script),
     /// Print changes of keys as they happen, without gaps, even across reconnects.
-    #[command(after_help = watch::EXAMPLES)]
+    #[command(after_help = watch::HELP)]
     Watch(watch::WatchArgs),
     /// Discard the history before a revision; it can no longer be read or watched.
     Compact(write::CompactArgs),
@@ -56,6 +62,10 @@ impl KvArgs {
         let encoding = self.encoding;
         match &self.verb {
             Verb::Get(args) => args.run(context, &kv, encoding).await,
+            Verb::List { prefix, limit } => {
+                let args = read::GetArgs::keys_below(prefix, *limit);
+                args.run(context, &kv, encoding).await
+            }
             Verb::Put(args) => args.run(context, &kv, encoding).await,
             Verb::Del { del, careful } => del.run(context, &kv, encoding, *careful).await,
             Verb::Txn(args) => args.run(context, &kv, encoding).await,
@@ -66,7 +76,7 @@ impl KvArgs {
 }
 
 /// The keys that a command applies to.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct RangeArgs {
     /// The key, or the start of a range.
     #[arg(value_name = "KEY")]

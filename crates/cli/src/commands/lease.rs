@@ -15,12 +15,6 @@ use crate::flags::{Careful, duration};
 use crate::output::{self, Table};
 use crate::signals::StopSignals;
 
-const GRANT_EXAMPLES: &str = "\
-Examples:
-  quorate lease grant 60s                        prints the id
-  quorate kv put members/n1 up --lease ID        deleted when the lease ends
-  quorate lease keep-alive ID                    until interrupted, or the lease has ended";
-
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct LeaseArgs {
     #[command(subcommand)]
@@ -30,7 +24,6 @@ pub(crate) struct LeaseArgs {
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
     /// Create a lease. It ends after TTL, unless it is kept alive.
-    #[command(after_help = GRANT_EXAMPLES)]
     Grant {
         /// Time to live, in whole seconds: `60s`, `5m`.
         #[arg(value_parser = duration)]
@@ -163,14 +156,9 @@ async fn revoke(context: &Context, kv: &Kv, lease: i64, careful: Careful) -> any
     }
     let many = i64::try_from(found.keys.len()).unwrap_or(i64::MAX);
     let keys = count_of(many, "key");
-    if careful.dry_run {
-        return context.say(&format!(
-            "would revoke lease {lease:x} and delete its {keys}"
-        ));
-    }
-    if many > 0 {
-        let question = format!("Revoke lease {lease:x} and delete its {keys}?");
-        context.confirm(careful, &question).await?;
+    let action = async { Ok(format!("revoke lease {lease:x} and delete its {keys}")) };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
     }
     let revision = kv.revoke_lease(lease).await?;
     let revoked = Revoked {

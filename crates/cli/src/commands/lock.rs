@@ -20,17 +20,12 @@ use crate::flags::duration;
 use crate::output;
 use crate::signals::StopSignals;
 
-pub(crate) const EXAMPLES: &str = "\
+pub(crate) const HELP: &str = "\
 COMMAND finds QUORATE_LOCK_NAME, QUORATE_LOCK_KEY and QUORATE_FENCING_TOKEN in its environment; \
 its standard input is empty. The token rises with each holder, so that the resource that COMMAND \
 writes to can refuse smaller ones. When COMMAND exits, the lock is released, and this command exits \
 with the same code. If the lock is lost, COMMAND is stopped before anybody else can take it, and \
-the exit code is 7. Without COMMAND, this command itself exits by then.
-
-Examples:
-  quorate lock backup -- ./backup.sh             waits for the lock, then runs ./backup.sh
-  quorate lock backup --wait 0s -- ./backup.sh   exits with code 4 if the lock is taken
-  quorate lock backup                            holds the lock until Ctrl-C";
+the exit code is 7. Without COMMAND, this command itself exits by then.";
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct LockArgs {

@@ -33,11 +33,13 @@ enum Verb {
         /// Name of the node.
         node: String,
     },
-    /// Make a node hand over everything that it leads, and do not elect it any more.
+    /// Hand over all groups that a node leads, and stop electing it.
     Drain(DrainArgs),
-    /// Do not elect a node any more; it keeps what it leads.
+    /// Let a drained node lead again.
+    Undrain(AdmitArgs),
+    /// Stop electing a node. It keeps the groups that it leads.
     Cordon(AdmitArgs),
-    /// Allow the election of a node again, after `cordon` or `drain`.
+    /// Let a cordoned node be elected again.
     Uncordon(AdmitArgs),
 }
 
@@ -45,7 +47,7 @@ enum Verb {
 struct AdmitArgs {
     /// Name of the node.
     node: String,
-    /// Show what would be done, without doing it.
+    /// Show what would happen, and change nothing.
     #[arg(long)]
     dry_run: bool,
 }
@@ -68,7 +70,9 @@ impl NodeArgs {
             Verb::Show { node } => show(context, node).await,
             Verb::Drain(args) => drain(context, args).await,
             Verb::Cordon(args) => admit(context, args, NodeAdmission::Cordoned).await,
-            Verb::Uncordon(args) => admit(context, args, NodeAdmission::Open).await,
+            Verb::Undrain(args) | Verb::Uncordon(args) => {
+                admit(context, args, NodeAdmission::Open).await
+            }
         }
     }
 }
@@ -95,7 +99,7 @@ async fn list(context: &Context) -> anyhow::Result<u8> {
     })
 }
 
-async fn find(client: &Client, name: &NodeName) -> anyhow::Result<NodeView> {
+pub(super) async fn find(client: &Client, name: &NodeName) -> anyhow::Result<NodeView> {
     let nodes = client.list_nodes().await?.nodes;
     let found = nodes.into_iter().find(|node| node.spec.name == *name);
     found.ok_or_else(|| {
@@ -177,21 +181,11 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
              give it a `--name`"
         ));
     }
-    if args.careful.dry_run {
-        return context.say(&format!(
-            "would drain node `{name}`, which leads {} groups",
-            before.tenures
-        ));
+    let groups = before.tenures;
+    let action = async { Ok(format!("drain node `{name}`, which leads {groups} groups")) };
+    if !context.proceeds(args.careful, action).await? {
+        return Ok(0);
     }
-    context
-        .confirm(
-            args.careful,
-            &format!(
-                "Drain node `{name}`, which leads {} groups?",
-                before.tenures
-            ),
-        )
-        .await?;
     let what = || format!("drain node `{name}`");
     let mut watches = Vec::new();
     for prefix in prefixes_to_watch(&client, &name).await? {
@@ -224,7 +218,7 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
             moves.len()
         );
         let hint = format!(
-            "the drain continues: `quorate status` shows its progress, `quorate why GROUP` what is missing, `quorate node uncordon {name}` cancels it"
+            "the drain continues: `quorate status` shows its progress, `quorate why GROUP` what is missing, `quorate node undrain {name}` cancels it"
         );
         return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
     }
@@ -234,8 +228,7 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
     });
     if let Some(group) = vacant {
         let message = format!("{}: it leads nothing, but `{group}` has no leader", what());
-        let hint =
-            format!("see `quorate why {group}`; `quorate node uncordon {name}` lets it lead");
+        let hint = format!("see `quorate why {group}`; `quorate node undrain {name}` lets it lead");
         return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
     }
     let ms = |gap: Duration| (gap.as_secs_f64() * 1e6).round() / 1e3;

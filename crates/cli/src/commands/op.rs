@@ -3,6 +3,7 @@
 mod file;
 mod pacing;
 pub(crate) mod plans;
+mod preview;
 mod show;
 mod start;
 mod watch;
@@ -12,6 +13,7 @@ use quorate_client::{Client, OperationNumber, OperationOrder, OperationStep, Ste
 
 use crate::context::{Context, node_name};
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct OpArgs {
@@ -28,70 +30,101 @@ enum Verb {
     List,
     /// List the agents with their commands, and which nodes are unavailable.
     Agents {
-        /// Also those that are away.
+        /// Also list the agents that are not connected.
         #[arg(long)]
         all: bool,
     },
     /// Show an operation with its steps, and what they wait for.
     Show {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
         /// Only this step, with its output.
         step: Option<usize>,
     },
     /// Follow an operation until it is over, or waits for a decision.
     Watch {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
     },
-    /// Begin no more steps. Those under way go on.
+    /// Pause an operation. Running steps finish, and no new ones start.
     Pause {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
     },
-    /// Go on after a pause.
+    /// Resume a paused operation.
     Resume {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
     },
-    /// Try failed steps again, and go on.
+    /// Retry the failed steps of an operation, and resume it.
     Retry {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
     },
-    /// Leave out a step that does not run. If its node is down, go on without that node.
+    /// Skip a step that is not running. If its node is down, continue without that node.
     Skip {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
-        /// The step, as `op show` counts.
+        /// Number of the step, as in `op show`.
         step: u32,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Undo what was done, in reverse order.
+    /// Roll an operation back: undo its steps in reverse order.
     Abort {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
+        #[command(flatten)]
+        careful: Careful,
     },
     /// End an operation without undoing it. Running steps finish, unless you cancel again.
     Cancel {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
+        #[command(flatten)]
+        careful: Careful,
     },
-    /// Leave out a node's steps, and stop counting the node as unavailable in this operation.
+    /// Skip all steps of a node, and stop counting the node as unavailable in this operation.
     Exclude {
-        /// Its number.
+        /// Number of the operation.
         number: u64,
         /// The node.
         node: String,
+        #[command(flatten)]
+        careful: Careful,
     },
     /// Forget a node whose agent is gone for good, so that new operations do not wait for it.
     Forget {
-        /// The node. If its agent is there, only forget that its service had a session.
+        /// The node. If its agent is running, operations only stop waiting for its service's session.
         node: String,
+        #[command(flatten)]
+        careful: Careful,
     },
+}
+
+impl Verb {
+    /// `None` unless the verb is destructive.
+    fn careful(&self) -> Option<Careful> {
+        match self {
+            Self::Skip { careful, .. }
+            | Self::Abort { careful, .. }
+            | Self::Cancel { careful, .. }
+            | Self::Exclude { careful, .. }
+            | Self::Forget { careful, .. } => Some(*careful),
+            _ => None,
+        }
+    }
 }
 
 impl OpArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
+        if let Some(careful) = self.verb.careful()
+            && !context
+                .proceeds(careful, preview::action(context, &self.verb))
+                .await?
+        {
+            return Ok(0);
+        }
         let steer = |number: &u64, order| steer(context, OperationNumber(*number), order);
         match &self.verb {
             Verb::Run(kind) => start::run(context, kind).await,
@@ -104,10 +137,10 @@ impl OpArgs {
             Verb::Pause { number } => steer(number, OperationOrder::Pause).await,
             Verb::Resume { number } => steer(number, OperationOrder::Resume).await,
             Verb::Retry { number } => steer(number, OperationOrder::Retry).await,
-            Verb::Skip { number, step } => skip(context, OperationNumber(*number), *step).await,
-            Verb::Abort { number } => steer(number, OperationOrder::Abort).await,
-            Verb::Cancel { number } => cancel(context, OperationNumber(*number)).await,
-            Verb::Exclude { number, node } => {
+            Verb::Skip { number, step, .. } => skip(context, OperationNumber(*number), *step).await,
+            Verb::Abort { number, .. } => steer(number, OperationOrder::Abort).await,
+            Verb::Cancel { number, .. } => cancel(context, OperationNumber(*number)).await,
+            Verb::Exclude { number, node, .. } => {
                 let (number, node) = (OperationNumber(*number), node_name(node)?);
                 let done = context.client()?.exclude_node(number, &node).await?;
                 context.done(
@@ -115,7 +148,7 @@ impl OpArgs {
                     &format!("operation {number} goes on without node `{node}`"),
                 )
             }
-            Verb::Forget { node } => {
+            Verb::Forget { node, .. } => {
                 let done = context.client()?.forget_agent(&node_name(node)?).await?;
                 context.done(
                     &done,

@@ -23,8 +23,9 @@ enum Mode {
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
     /// Show the mode, its reasons, and the rate limits. This is the default.
+    #[command(visible_alias = "list")]
     Show,
-    /// Fix the mode, whatever the load is.
+    /// Keep the cluster in one mode, whatever the load is.
     Pin {
         /// The mode.
         #[arg(value_enum)]
@@ -34,7 +35,7 @@ enum Verb {
     Unpin,
     /// Limit the requests that each server accepts from a user.
     Limit {
-        /// Name of the user; `anonymous` for callers who show none.
+        /// Name of the user; `anonymous` for callers without a certificate or password.
         #[arg(value_name = "USER")]
         name: String,
         /// Requests a second.

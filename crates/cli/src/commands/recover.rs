@@ -19,12 +19,14 @@ use crate::commands::moves::human;
 use crate::commands::status::ask_at;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::output;
 
 /// How long to wait for a server that may still run.
 const LISTENS_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("consent").args(["i_accept_data_loss", "dry_run"]).multiple(true))]
 pub(crate) struct RecoverArgs {
     /// Data directory of a stopped member. Choose the survivor with the highest term, then entry.
     #[arg(long, value_name = "DIR")]
@@ -33,15 +35,17 @@ pub(crate) struct RecoverArgs {
     #[arg(long, value_name = "INDEX", value_parser = clap::value_parser!(u64).range(2..))]
     stop_before: Option<u64>,
     /// File to write; without it, only show what the directory contains.
-    #[arg(long, value_name = "FILE", requires = "i_accept_data_loss")]
+    #[arg(long, value_name = "FILE", requires = "consent")]
     out: Option<PathBuf>,
-    /// Accept that writes are lost that this member never received or that are dropped, and that
-    /// unacknowledged writes may take effect.
+    /// Accept the loss of the writes that this member never received, or that --stop-before drops.
+    /// Unacknowledged writes may take effect.
     #[arg(long)]
     i_accept_data_loss: bool,
     /// Continue even if something listens at a member's address that does not identify its cluster.
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    careful: Careful,
 }
 
 /// Contents of the directory, as they are printed.
@@ -69,6 +73,10 @@ impl RecoverArgs {
         let stop_before = self.stop_before.map(LogIndex);
         let mut rescued = Rescued::read_before(&self.data_dir, stop_before).map_err(failure)?;
         if let Some(out) = &self.out {
+            // A variable that is set to `false` satisfies the parser.
+            if !self.i_accept_data_loss && !self.careful.dry_run {
+                return Err(Failure::usage("--out needs --i-accept-data-loss").into());
+            }
             let log_path = out.with_added_extension("audit.jsonl");
             if let Some(taken) = [out, &log_path].into_iter().find(|it| it.exists()) {
                 let message = format!("`{}` exists", taken.display());
@@ -77,6 +85,20 @@ impl RecoverArgs {
                     .into());
             }
             refuse_where_any_answers(context, &rescued, self.force).await?;
+            let action = async {
+                let (member, summary) = (rescued.member, &rescued.summary);
+                Ok(format!(
+                    "save {} groups and {} keys to `{}`, lose all writes after entry {} of term {}, and keep member {member} from starting again",
+                    summary.groups,
+                    summary.keys,
+                    out.display(),
+                    summary.index,
+                    summary.term
+                ))
+            };
+            if !context.proceeds(self.careful, action).await? {
+                return Ok(0);
+            }
             Aside::write(out, Kind::Snapshot, &rescued.pack()?)?;
             if let Some(log) = &rescued.audit_log {
                 output::note(match super::audit::export_rescued(log, &log_path) {

@@ -4,6 +4,7 @@
 pub(crate) mod fence;
 mod import;
 mod init;
+mod list;
 mod members;
 mod ports;
 mod recovery;
@@ -47,7 +48,11 @@ enum Command {
     Fence(fence::FenceArgs),
     /// Put a set under Quorate. Start its agents first, and stop its Sentinels.
     Create(CreateArgs),
-    /// Show each replica's role, lag and fence. Exits with 1 if anything needs attention.
+    /// List the sets, with their primaries.
+    List,
+    /// Say whether a set is healthy, and show each replica's role, lag and fence.
+    ///
+    /// The exit code is 1 if a replica has a problem, or if there is a warning.
     Status(status::StatusArgs),
     /// Make another replica the primary, without losing a write.
     Switch(SwitchArgs),
@@ -55,15 +60,18 @@ enum Command {
     Add(NodeArgs),
     /// Take a replica out of the set. Its Redis is parked, and keeps its data.
     Remove(NodeArgs),
-    /// Stop replacing a primary that hangs or is down, and stop switching, for manual maintenance.
+    /// Pause failovers and handovers of a set, for manual maintenance.
     Pause(SetArgs),
-    /// End a pause, or call off `elect` or `restore`.
+    /// End a pause, or cancel `elect` or `restore`.
     Resume(SetArgs),
-    /// Choose what happens when too few instances have kept their votes, as after a power cut.
+    /// Choose whether a set recovers by itself after most instances restart, as in a power cut.
     Recovery(recovery::RecoveryArgs),
-    /// Give a set without a primary the data of one instance, even if others have newer data.
+    /// Force an instance to become the primary of a set that has none. Newer writes are lost.
     Elect(winner::WinnerArgs),
-    /// Stop a set, wait until you have restarted one instance from a backup, and have all copy it.
+    /// Restore a set from a backup.
+    ///
+    /// It stops the set, and waits until you have restarted the Redis of NODE from the backup. The
+    /// other instances then copy that data.
     Restore(winner::WinnerArgs),
     /// Print an agent's file for this host, from its `sentinel.conf`.
     Import(import::ImportArgs),
@@ -103,7 +111,7 @@ struct CreateArgs {
     /// The node whose data the set begins with. All others copy it.
     #[arg(long, value_name = "NODE")]
     primary: String,
-    /// How many servers the set has, including the primary.
+    /// How many instances the set has, including the primary.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(2..=16))]
     replicas: u32,
     /// No failover loses a write that `WAIT N` has confirmed.
@@ -133,7 +141,7 @@ impl Set {
     fn unknown(&self) -> anyhow::Error {
         let failure = Failure::new(Code::NotFound, format!("there is no set `{}`", self.name));
         failure
-            .with_hint("`quorate shards list` lists the sets, and `quorate redis create` makes one")
+            .with_hint("`quorate redis list` lists the sets, and `quorate redis create` makes one")
             .into()
     }
 
@@ -255,6 +263,7 @@ impl RedisArgs {
             Command::Run(args) => args.run(context).await,
             Command::Fence(args) => args.run(context),
             Command::Create(args) => create(context, args).await,
+            Command::List => list::run(context).await,
             Command::Status(args) => args.run(context).await,
             Command::Switch(args) => switch(context, args).await,
             Command::Add(args) => members::add(context, args).await,
@@ -317,12 +326,12 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
         "create `{}` with the data of {primary}, which replaces that of all others",
         set.name
     );
-    if args.set.careful.dry_run {
-        return context.say(&format!("would {what}"));
+    if !context
+        .proceeds(args.set.careful, async { Ok(what) })
+        .await?
+    {
+        return Ok(0);
     }
-    context
-        .confirm(args.set.careful, &format!("Do you want to {what}?"))
-        .await?;
     let done = client.create_shards(&set.name, 1, spec).await?;
     let is_whole = |all: &[(NodeName, ReplicaStatus)]| {
         all.iter().filter(|(_, it)| is_member(*it)).count() >= args.replicas as usize

@@ -102,7 +102,8 @@ pub(crate) struct ServerArgs {
         value_parser = setting::<u64>("heartbeat_max_ms")
     )]
     heartbeat_max_ms: Option<u64>,
-    /// Shortest silence after which a leader is presumed dead [default: 200].
+    /// Shortest election timeout: the silence after which the leading server counts as dead
+    /// [default: 200].
     #[arg(
         long,
         value_name = "MS",
@@ -110,7 +111,7 @@ pub(crate) struct ServerArgs {
         value_parser = setting::<u64>("detection_min_ms")
     )]
     detection_min_ms: Option<u64>,
-    /// Longest silence after which a leader is presumed dead [default: 5000].
+    /// Longest election timeout [default: 5000].
     #[arg(
         long,
         value_name = "MS",
@@ -122,7 +123,8 @@ pub(crate) struct ServerArgs {
     /// servers and clients.
     #[arg(long, value_name = "PPM", help_heading = "Timing")]
     clock_drift_ppm: Option<u32>,
-    /// A disk that completes no write for this long is stalled; a leader then hands over.
+    /// A disk that completes no write for this long is stalled; a leading server then
+    /// hands over.
     #[arg(
         long,
         value_name = "MS",
@@ -175,7 +177,7 @@ pub(crate) struct ServerArgs {
     /// Under access control, the user of clients there that show no certificate.
     #[arg(long, value_name = "NAME", help_heading = "ZooKeeper")]
     zookeeper_user: Option<String>,
-    /// The digest login that no ACL binds, like ZooKeeper's `superDigest` [default: none].
+    /// The digest login that bypasses all ACLs, like ZooKeeper's `superDigest` [default: none].
     #[arg(long, value_name = "USER:HASH", help_heading = "ZooKeeper")]
     zookeeper_super_digest: Option<String>,
     /// Size limit of a request, like `jute.maxbuffer`; at most 8 MiB [default: 1048575].
@@ -198,7 +200,7 @@ pub(crate) struct ServerArgs {
     /// downgrade possible.
     #[arg(long, value_name = "LEVEL")]
     feature_level_max: Option<u32>,
-    /// How long a stopping leader waits for its successor.
+    /// How long a leading server that is stopped waits for its successor.
     #[arg(long, value_name = "MS", value_parser = setting::<u64>("shutdown_timeout_ms"))]
     shutdown_timeout_ms: Option<u64>,
     /// Log filter, such as `info` or `quorate_server=debug`.

@@ -22,7 +22,7 @@ pub(crate) struct SessionArgs {
 enum Verb {
     /// List the sessions, and who has each. For leases, see `quorate lease list`.
     List,
-    /// Revoke a session's tenures, and end it once its lease has expired.
+    /// Make a session stop leading at once, and end it when its lease has expired.
     Revoke {
         /// Number of the session, as in `quorate session list`, in decimal or with `0x`.
         #[arg(value_parser = parse_session)]

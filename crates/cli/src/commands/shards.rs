@@ -50,37 +50,41 @@ enum Verb {
         #[command(flatten)]
         careful: Careful,
     },
-    /// Move all shards away from a node, and give it none.
+    /// Move all replicas away from a node, and place no new ones there.
     Drain {
         /// The node.
         node: String,
         #[command(flatten)]
         careful: Careful,
     },
-    /// Let a node host shards again, after `drain`.
-    Fill {
+    /// Let a drained node host shards again.
+    #[command(alias = "fill")]
+    Undrain {
         /// The node.
         node: String,
         #[command(flatten)]
         careful: Careful,
     },
-    /// Even out what the nodes host, however small the difference. After a restore, also delete the
-    /// spare copies; `--dry-run` lists them.
+    /// Spread the replicas of a set evenly over its nodes.
+    ///
+    /// It corrects even a small imbalance. After a restore, it also deletes the spare copies;
+    /// --dry-run lists them.
     Rebalance {
         /// The set.
         set: String,
         #[command(flatten)]
         careful: Careful,
     },
-    /// Give the upper half of a shard's slots to a new shard on the same nodes.
+    /// Split a shard in two. The new shard gets the upper half of the slots, on the same nodes.
     Split {
         /// The shard.
         shard: String,
         #[command(flatten)]
         careful: Careful,
     },
-    /// Give a shard the slots and the data of the next one, which then ends. Also calls off a split
-    /// that waits for the shard's leader.
+    /// Merge the next shard, with its slots and data, into this one.
+    ///
+    /// This also cancels a split that waits for the shard's leader.
     Merge {
         /// The shard that stays.
         shard: String,
@@ -132,9 +136,9 @@ struct PlacingArgs {
     /// How long a node may be away before others get its replicas [default: 10m].
     #[arg(long, value_name = "TIME", value_parser = duration)]
     away_max: Option<Duration>,
-    /// How many replicas must say how new their data is before the newest is elected. A write then
-    /// needs REPLICAS - ANSWERS besides the leader. 0: a majority has each write; but nodes without
-    /// replica sets are not asked, and any is elected.
+    /// How many replicas must report their position before the newest is elected. A write must then
+    /// reach REPLICAS - ANSWERS replicas besides the leader. With 0, a write must reach a majority;
+    /// nodes that do not use replica sets then report nothing, and any of them may be elected.
     #[arg(long, value_name = "ANSWERS")]
     freshest: Option<u32>,
     /// Refuse to split or merge its shards, for nodes that cannot move keys between them.
@@ -189,7 +193,7 @@ impl ShardsArgs {
                 let node = node_name(node)?;
                 (ShardOrder::Drain { node }, careful)
             }
-            Verb::Fill { node, careful } => {
+            Verb::Undrain { node, careful } => {
                 let node = node_name(node)?;
                 (ShardOrder::Fill { node }, careful)
             }
@@ -279,7 +283,7 @@ struct Preview {
 
 async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow::Result<u8> {
     let client = context.client()?;
-    let preview = client.preview_shards(&order).await.map_err(|error| {
+    let mut preview = client.preview_shards(&order).await.map_err(|error| {
         let is_unknown = error.api_kind() == Some(ApiErrorKind::UnknownGroup);
         let error = anyhow::Error::new(error);
         if !is_unknown {
@@ -289,6 +293,18 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
         let hint = "`quorate shards list` lists the sets, `quorate shards list SET` their shards";
         unknown.with_hint(hint).into()
     })?;
+    if let ShardOrder::Delete { set } = &order
+        && preview.effect.is_none()
+        && (careful.dry_run || careful.asks())
+    {
+        let shards = shards_of(context, set).await?;
+        let replicas = shards.iter().map(|shard| shard.replicas.len()).sum();
+        preview.effect = Some(format!(
+            "deletes {}, and the data of {}",
+            output::counted(shards.len(), "shard"),
+            output::counted(replicas, "replica")
+        ));
+    }
     let deleted = (preview.moves.iter().filter(|moved| moved.to.is_none())).count();
     let moves = preview.moves.len() - deleted;
     if careful.dry_run {

@@ -15,7 +15,7 @@ use super::server::ServerArgs;
 use crate::aside::{Aside, Kind, irreplaceable, start_of};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::flags::duration;
+use crate::flags::{Careful, duration};
 use crate::output::{self, Format};
 
 mod epoch;
@@ -24,11 +24,9 @@ const RESTORE_HELP: &str = "\
 Run this once for each server of the new cluster, on its machine, with the same FILE, --epoch and \
 --ttl-longest, and with the options of `quorate server` (or --config). Then start the servers. Stop \
 the old cluster first: the servers of two epochs ignore each other, but clients could reach both \
-clusters, and follow two leaders.
+clusters, and follow two leaders.";
 
-Examples:
-  quorate snapshot restore saved --config /etc/quorate/s1.toml
-  quorate snapshot restore saved --name s1 --initial-cluster s1=a:2380,s2=b:2380,s3=c:2380 --data-dir /var/lib/quorate";
+const RESTORE_HINT: &str = "give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's";
 
 /// Give up if nothing arrives for this long. A large state takes a while to save.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -72,6 +70,8 @@ struct RestoreArgs {
     /// 60s, the snapshot's leases of up to 10m, and `zookeeper.session_timeout_ms_max`.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl_longest: Option<Duration>,
+    #[command(flatten)]
+    careful: Careful,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -281,6 +281,39 @@ impl RestoreArgs {
         }
     }
 
+    /// What the restore would do.
+    fn action(
+        &self,
+        saved: &SavedSummary,
+        data_dir: &Path,
+        epoch: ClusterEpoch,
+    ) -> anyhow::Result<String> {
+        let (file, directory) = (self.file.display(), data_dir.display());
+        let refused = |why| {
+            Err(Failure::new(Code::Conflict, why)
+                .with_hint(RESTORE_HINT)
+                .into())
+        };
+        if epoch <= saved.epoch {
+            return refused(format!(
+                "restore: the snapshot has epoch {} already",
+                saved.epoch
+            ));
+        }
+        if data_dir.join("identity").exists() {
+            return refused(format!("restore: `{directory}` has the data of a server"));
+        }
+        if std::fs::read_dir(data_dir).is_ok_and(|mut entries| entries.next().is_some()) {
+            output::note(format!(
+                "warning: `{directory}` is not empty; a restore accepts only a volume's own files there, such as lost+found"
+            ));
+        }
+        Ok(format!(
+            "restore {} groups and {} keys from `{file}` into `{directory}`, as a new cluster of epoch {epoch} without the writes after revision {} of the key space",
+            saved.groups, saved.keys, saved.kv_revision
+        ))
+    }
+
     async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
         let (mut saved, _) = read(&self.file)?;
@@ -301,6 +334,11 @@ impl RestoreArgs {
             config: &config,
         };
         let (epoch, remark) = search.choose(context, self.epoch.map(ClusterEpoch)).await;
+        let action = async { self.action(&summary, &config.data_dir, epoch) };
+        if !context.proceeds(self.careful, action).await? {
+            remark.into_iter().for_each(output::note);
+            return Ok(0);
+        }
         if context.format() == Format::Table {
             output::note(format!(
                 "restoring into `{}` ...",
@@ -318,7 +356,7 @@ impl RestoreArgs {
                     Code::Conflict,
                     format!("restore: {:#}", anyhow::Error::new(error)),
                 );
-                failure.with_hint("give --data-dir a directory that is empty or not there, and --epoch a number above the snapshot's")
+                failure.with_hint(RESTORE_HINT)
             })?;
         search.record(epoch);
         if let Some(remark) = remark {

@@ -17,7 +17,9 @@ use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 use crate::hint::{OTHER_CLUSTER, UNREACHABLE};
 use crate::output::{self, Format, Table};
+use crate::verdict::Verdict;
 
+mod health;
 mod level;
 
 use level::Level;
@@ -50,6 +52,9 @@ struct Asked {
     /// Whether it is not of the cluster in `--cluster-identity`.
     #[serde(skip)]
     is_foreign: bool,
+    /// Whether it gave its status, but not its warnings in time.
+    #[serde(skip)]
+    lacks_warnings: bool,
 }
 
 /// The servers that have answered.
@@ -69,6 +74,7 @@ const CERTIFICATE_DAYS: u64 = 14;
 
 #[derive(Debug, Serialize)]
 struct Status {
+    verdict: Verdict,
     cluster_identity: Option<ClusterIdentity>,
     feature_level: Option<Level>,
     servers: Vec<Asked>,
@@ -77,13 +83,18 @@ struct Status {
 impl StatusArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let servers = ask_all(context, !self.only_endpoints).await?;
+        let verdict = health::judge(context, &servers, self.only_endpoints).await?;
         match context.format() {
             Format::Json => output::json(&Status {
+                verdict,
                 cluster_identity: identity(&servers),
                 feature_level: best(&servers).map(|best| Level::of(best, statuses(&servers))),
                 servers,
             })?,
-            Format::Table => print(&servers)?,
+            Format::Table => {
+                output::line(verdict.line())?;
+                print(&servers)?;
+            }
         }
         Ok(0)
     }
@@ -269,6 +280,7 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
         error: None,
         warnings: Vec::new(),
         zookeeper: None,
+        lacks_warnings: false,
         is_foreign: matches!(&answer, Err(it) if it.api_kind() == Some(ApiErrorKind::OtherCluster)),
     };
     match answer {
@@ -279,6 +291,7 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
                 tokio::time::timeout(timeout, client.tree_status()),
             );
             asked.zookeeper = (tree.ok().and_then(Result::ok)).filter(|tree| tree.listen.is_some());
+            asked.lacks_warnings = warnings.is_err();
             asked.warnings = warnings.ok().and_then(Result::ok).unwrap_or_default();
             asked.status = Some(status);
             asked.cluster_identity = client.identity();
@@ -512,7 +525,7 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
         ms(timing.heartbeat_interval_us)
     ))?;
     output::line(format!(
-        "each after its detection timeout and {} later than the one before: {}",
+        "each after its election timeout (DETECTION) and {} later than the one before: {}",
         ms(timing.gap_us),
         output::join(succession, ", "),
     ))?;
@@ -550,7 +563,7 @@ fn print_timing(status: &ServerStatus) -> anyhow::Result<()> {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct TransferLeaderArgs {
-    /// The new leader, by id or name; by default the most advanced server.
+    /// The next leading server, by id or name; by default the most advanced server.
     #[arg(long, value_name = "SERVER")]
     to: Option<String>,
     #[command(flatten)]

@@ -192,7 +192,7 @@ impl Measured {
                 .copied()
                 .filter(|id| is_left(*id) && *id != candidate)
         };
-        // A voter grants a pre-vote once its own detection timeout has passed.
+        // A voter grants a pre-vote once its own election timeout has passed.
         let grants = others().filter_map(|id| {
             let way = worst(candidate, id)? / 2;
             Some(((stands + way).max(doubts(id)?) + way, id))

@@ -151,7 +151,7 @@ fn writes_stop_for_detection_rank_pre_vote_vote_and_two_commits() {
         voter.sync = always(10);
     }
     assert_eq!(outage(&three), ends(465, 565));
-    // A voter with a longer detection timeout grants its pre-vote later: after 25 + 400 + 25 ms
+    // A voter with a longer election timeout grants its pre-vote later: after 25 + 400 + 25 ms
     // instead of 275 ms.
     let slow = three.voters.get_mut(&ReplicaId(3)).unwrap();
     slow.detection_timeout = 400 * MS;

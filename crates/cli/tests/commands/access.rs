@@ -147,6 +147,13 @@ fn a_grave_change_waits_for_another_persons_approval() {
         "--reason",
         "it fills the disk",
     ];
+    for words in [&now[..], &["approvals", "reject", &number]] {
+        let said = by("ada", &[words, &["--dry-run"]].concat()).ok();
+        assert!(
+            said.starts_with("would") && said.contains("jobs/1"),
+            "{said}"
+        );
+    }
     by("amy", &now).fails(1, "lacks the role `admin`");
     by("ada", &now).ok();
     let status = by("otto", &["status"]).ok();

@@ -11,8 +11,10 @@ mod support;
 mod access;
 mod audit;
 mod audit_evidence;
+mod certs;
 mod configuration;
 mod draining;
+mod dry_runs;
 mod expect;
 mod import;
 mod kv;
@@ -30,6 +32,7 @@ mod text;
 mod tls;
 mod traces;
 mod usage;
+mod verdict;
 mod wrong_causes;
 
 /// How many servers and nodes all running tests may have together.

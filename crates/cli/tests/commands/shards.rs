@@ -131,6 +131,8 @@ fn shards_that_lost_all_copies_wait_until_an_operator_accepts_it() {
         (shown.matches("a wiped or restarted copy on").count() == 4 && !shown.contains("no answer"))
             .then_some(())
     });
+    let preview = accept(&store, &["--yes", "--dry-run"]).ok();
+    assert!(preview.contains("would be lost"), "{preview}");
     let why = store.cluster.run(&["why", "store/0001"]).ok();
     assert!(why.contains("quorate accept-loss store/0001"), "{why}");
     let status = store.cluster.run(&["status"]).out;

@@ -40,7 +40,7 @@ fn a_team_drains_and_restarts_only_its_own_nodes() {
     let (teams, _processes) = start();
     let drained = teams.run("olga", "node drain o1").ok();
     assert!(drained.contains("1 groups moved"), "{drained}");
-    teams.run("olga", "node uncordon o1").ok();
+    teams.run("olga", "node undrain o1").ok();
     teams
         .run("otto", "op run rolling restart --on service=cron")
         .ok();

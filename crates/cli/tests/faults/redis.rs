@@ -130,7 +130,16 @@ fn replicas_are_added_and_removed_and_a_stopped_agent_hands_over() {
     assert!(set.redis(0, &["role"]).starts_with("slave\n127.0.0.1\n0"));
     (set.nodes[0].agent, set.nodes[0].redis) = (None, None);
     set.wait_well();
-    assert!(set.run(&["status", "db"]).ok().contains("`WAIT 1`"));
+    let status = set.run(&["status", "db"]).ok();
+    assert!(
+        status.starts_with("healthy: ") && status.contains("`WAIT 1`"),
+        "{status}"
+    );
+    let listed = set.run(&["list"]).ok();
+    assert!(
+        listed.contains("\ndb ") && listed.contains("3 of 3"),
+        "{listed}"
+    );
     let mut agent = set.nodes[primary].agent.take().unwrap();
     agent.signal(Signal::TERM);
     agent.wait();

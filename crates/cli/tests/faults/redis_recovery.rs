@@ -219,6 +219,7 @@ fn no_winner_is_chosen_while_an_instance_may_run_without_its_agent() {
     (set.nodes[0].agent, set.nodes[2].agent) = (None, None);
     eventually("their sessions have ended", || {
         let status = set.run(&["status", "db"]).out;
+        let (_verdict, status) = status.split_once('\n')?;
         (status.matches("its agent is down").count() >= 2 && !status.contains("ask redis"))
             .then_some(())
     });
@@ -227,6 +228,15 @@ fn no_winner_is_chosen_while_an_instance_may_run_without_its_agent() {
     }
     set.write(0, "last");
     (set.nodes[0].redis, set.nodes[2].redis) = (None, None);
+    for verb in ["elect", "restore"] {
+        let dry_run = set.run(&[verb, "db", "n1", "--stopped", "n0,n2", "--dry-run"]);
+        assert!(dry_run.ok().starts_with("would "));
+    }
+    let status = set.run(&["status", "db"]).out;
+    assert!(
+        !status.starts_with("healthy") && !status.contains("stay parked"),
+        "{status}"
+    );
     set.run(&["elect", "db", "n1", "--stopped", "n0,n2"]).ok();
     assert_eq!(set.redis(1, &["incr", "last"]), "2");
 }

@@ -72,7 +72,8 @@ fn reads_go_on_while_no_instance_can_save() {
     }
     eventually("all refuse writes", || {
         let status = set.run(&["status", "db"]).out;
-        (status.matches("MISCONF").count() == 3).then_some(())
+        let (_verdict, table) = status.split_once('\n')?;
+        (table.matches("MISCONF").count() == 3).then_some(())
     });
     // Outlast the TTL, after which a healthy replica would take over.
     std::thread::sleep(std::time::Duration::from_secs(3));

@@ -1,8 +1,8 @@
 //! `quorate group watch | wait | transfer`: commands that follow leadership changes.
 
 use anyhow::Context as _;
-use quorate_client::NodeName;
-use quorate_client::api::{GroupState, TransferMode};
+use quorate_client::api::{GroupState, Phase, TransferMode};
+use quorate_client::{Client, GroupName, NodeName};
 use serde::Serialize;
 
 use crate::commands::moves::{describe, human};
@@ -126,8 +126,8 @@ pub(crate) struct TransferArgs {
     /// The next leader; by default the election chooses it.
     #[arg(long, value_name = "NODE", conflicts_with = "abort")]
     to: Option<String>,
-    /// Revoke the tenure at once, without letting the holder finish its work. If it does not stop,
-    /// wait until its lease has expired.
+    /// End the leadership at once, without letting the leader finish its work. If the leader does
+    /// not stop, wait until its lease has expired.
     #[arg(long, conflicts_with = "abort")]
     force: bool,
     /// Cancel a pending handover instead.
@@ -157,6 +157,41 @@ impl TransferArgs {
         self.run_and_verify(context, async |_| Ok(())).await
     }
 
+    /// What the transfer would do to the group as it is.
+    async fn action(
+        &self,
+        client: &Client,
+        name: &GroupName,
+        to: Option<&NodeName>,
+    ) -> anyhow::Result<String> {
+        let found = client.get_group(name).await?;
+        let state = &found.group.state;
+        let refused = |why: &str| {
+            let failure = Failure::new(Code::Conflict, format!("transfer group `{name}`: {why}"));
+            Err(failure
+                .with_hint(format!("see `quorate why {name}`"))
+                .into())
+        };
+        let contends = |node: &NodeName| found.contenders.iter().any(|other| other.node == *node);
+        match to {
+            _ if self.abort && !found.group.transfer_pending => refused("no handover is pending"),
+            _ if self.abort => Ok(format!("cancel the handover of {}", describe(state))),
+            Some(node) if !contends(node) => {
+                crate::commands::node::find(client, node).await?;
+                refused(&format!("`{node}` does not contend in it"))
+            }
+            None if state.phase == Phase::Vacant => refused("it has no leader"),
+            _ => {
+                let to = to.map_or("the next leader".to_owned(), |node| format!("`{node}`"));
+                let how = match self.force {
+                    true => " by force, without letting its leader finish its work",
+                    false => "",
+                };
+                Ok(format!("move {} to {to}{how}", describe(state)))
+            }
+        }
+    }
+
     /// Reports success only after `verify` has accepted the new leader.
     pub(crate) async fn run_and_verify(
         &self,
@@ -167,26 +202,18 @@ impl TransferArgs {
         let to = self.to.as_ref().map(|node| node_name(node)).transpose()?;
         let client = context.client()?;
         let what = || format!("transfer group `{name}`");
-        if self.careful.dry_run {
-            let state = client.get_group(&name).await?.group.state;
-            let would = if self.abort {
-                "cancel the handover of"
-            } else {
-                "move"
-            };
-            return context.say(&format!("would {would} {}", describe(&state)));
+        // A handover loses nothing, so only a forced transfer asks.
+        let careful = Careful {
+            yes: self.careful.yes || !self.force,
+            ..self.careful
+        };
+        let action = self.action(&client, &name, to.as_ref());
+        if !context.proceeds(careful, action).await? {
+            return Ok(0);
         }
         if self.abort {
             let done = client.abort_transfer(&name).await?;
             return context.done(&done, &format!("cancelled the handover of group `{name}`"));
-        }
-        if self.force {
-            context
-                .confirm(
-                    self.careful,
-                    &format!("Revoke the tenure of `{name}`? Its holder cannot finish its work."),
-                )
-                .await?;
         }
         let mut watching = Watching::start(&client, name.as_str());
         watching.until_synced().await.with_context(what)?;

@@ -16,7 +16,7 @@ enum Policy {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Overdue {
-    /// The holder keeps leading.
+    /// The leader keeps leading.
     Abort,
     /// Revoke the tenure, and wait until its lease has expired.
     Revoke,
@@ -57,7 +57,7 @@ pub(super) struct SpecArgs {
     /// a row.
     #[arg(long, value_name = "TIME", value_parser = milliseconds, help_heading = "Spec")]
     cooldown: Option<u64>,
-    /// Upper bound of that time.
+    /// Longest cooldown.
     #[arg(long, value_name = "TIME", value_parser = milliseconds, help_heading = "Spec")]
     cooldown_max: Option<u64>,
     /// Whether groups move by themselves to a node that joins with a lighter load.
@@ -66,11 +66,11 @@ pub(super) struct SpecArgs {
     /// How much leading this group adds to the load of a node.
     #[arg(long, value_name = "WEIGHT", help_heading = "Spec")]
     weight: Option<u32>,
-    /// How many contenders must report a live holder as faulty to depose it: `off`, `majority`, or
+    /// How many contenders must report a live leader as faulty to depose it: `off`, `majority`, or
     /// a number.
     #[arg(long, value_name = "QUORUM", value_parser = depose_quorum, help_heading = "Spec")]
     depose_quorum: Option<DeposeQuorum>,
-    /// How long such a report counts, unless it is repeated.
+    /// How long a report of a faulty leader counts, unless it is repeated.
     #[arg(long, value_name = "TIME", value_parser = milliseconds, help_heading = "Spec")]
     depose_window: Option<u64>,
 }

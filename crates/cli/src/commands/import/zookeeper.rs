@@ -14,6 +14,7 @@ use serde::Serialize;
 use self::source::{Source, Tree};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
+use crate::flags::Careful;
 use crate::input::{List, words};
 use crate::output::{self, Format};
 
@@ -55,11 +56,10 @@ pub(super) struct ZooKeeperArgs {
     /// Delete the znodes that Quorate has.
     #[arg(long)]
     replace: bool,
-    /// Only check that every znode can be read and copied.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    careful: Careful,
     /// Delete what a failed import has left, so that clients can use the empty tree.
-    #[arg(long, conflicts_with_all = ["from", "replace", "dry_run"])]
+    #[arg(long, conflicts_with_all = ["from", "replace"])]
     abandon: bool,
 }
 
@@ -109,7 +109,7 @@ pub(crate) fn in_use(tree: &ZnodePage) -> Failure {
 impl ZooKeeperArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         if self.abandon {
-            return abandon(context).await;
+            return abandon(context, self.careful).await;
         }
         let (client, source) = (context.client()?, Source::new(self)?);
         let present = list_all(&client).await?;
@@ -121,8 +121,13 @@ impl ZooKeeperArgs {
             let message = format!("the ensemble is empty, and would replace {replaced} znodes");
             return Err(Failure::usage(message).with_hint("check --from").into());
         }
-        if !self.dry_run {
+        if !self.careful.dry_run {
             refuse_sessions(&tree)?;
+            if replaced > 0 {
+                let question =
+                    format!("Delete Quorate's {replaced} znodes, and copy the ensemble's?");
+                context.confirm(self.careful, &question).await?;
+            }
             if let Err(error) = copy(&client, &source, &tree).await {
                 return Err(with_state(&client, error).await);
             }
@@ -141,13 +146,13 @@ impl ZooKeeperArgs {
             0 => String::new(),
             _ => format!(" in place of Quorate's {replaced}"),
         };
-        match (context.format(), self.dry_run) {
+        match (context.format(), self.careful.dry_run) {
             (Format::Json, _) => output::json(&Imported {
                 znodes,
                 bytes,
                 ephemeral,
                 replaced,
-                is_verified: !self.dry_run,
+                is_verified: !self.careful.dry_run,
             })?,
             (Format::Table, true) => output::line(format!(
                 "{znodes} znodes can be copied{replacing}; {ephemeral} ephemeral ones must end first; nothing was written"
@@ -162,7 +167,7 @@ impl ZooKeeperArgs {
     /// Returns how many znodes the import deletes.
     fn check_destination(&self, present: &ZnodePage) -> Result<usize, Failure> {
         if !present.clients.is_empty() {
-            if !self.dry_run {
+            if !self.careful.dry_run {
                 return Err(in_use(present));
             }
             let clients = present.clients.join(", ");
@@ -197,10 +202,19 @@ async fn refuse_own_port(client: &Client, source: &Source) -> anyhow::Result<()>
     Ok(())
 }
 
-async fn abandon(context: &Context) -> anyhow::Result<u8> {
+async fn abandon(context: &Context, careful: Careful) -> anyhow::Result<u8> {
     let client = context.client()?;
     if !client.list_znodes(None).await?.is_incomplete {
         return Err(Failure::new(Code::Conflict, "no import is under way, or has failed").into());
+    }
+    let action = async {
+        let znodes = list_all(&client).await?.znodes.len();
+        Ok(format!(
+            "abandon the import, and delete the {znodes} znodes that it has left"
+        ))
+    };
+    if !context.proceeds(careful, action).await? {
+        return Ok(0);
     }
     client.import_znodes(true, 0, &[]).await?;
     let done = client.complete_import().await?;

@@ -12,15 +12,6 @@ use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::output::{self, Format};
 
-pub(super) const EXAMPLES: &str = "\
-Examples:
-  quorate kv get config/a                        one key; exit code 3 if it does not exist
-  quorate kv get config/a --value-only           only the value, byte for byte
-  quorate kv get config/ --prefix --keys-only    all keys below config/
-  quorate kv get a m --sort mod --descending     keys from a to before m, last changed first
-  quorate kv get config/a --rev 17               as it was at revision 17
-  quorate kv get ff00 --encoding hex             a binary key";
-
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Sort {
     Key,
@@ -30,7 +21,7 @@ enum Sort {
     Value,
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct GetArgs {
     #[command(flatten)]
     range: RangeArgs,
@@ -73,6 +64,21 @@ struct Found {
 }
 
 impl GetArgs {
+    /// The read of `kv list`.
+    pub(super) fn keys_below(prefix: &str, limit: Option<u64>) -> Self {
+        let range = RangeArgs {
+            first: prefix.to_owned(),
+            prefix: true,
+            ..RangeArgs::default()
+        };
+        Self {
+            range,
+            limit,
+            keys_only: true,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn read(&self, encoding: Encoding) -> anyhow::Result<Read> {
         let mut read = Read::of(self.range.range(encoding)?).min_revision(self.min_revision);
         if let Some(revision) = self.rev {

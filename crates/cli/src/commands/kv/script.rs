@@ -32,11 +32,7 @@ jobs/. Operations are get, put and del, with the flags of these commands. Quote 
 spaces or operators: 'literally' or \"with \\n, \\t, \\\", \\\\ and \\x7f\". Lines that begin with # are \
 comments.
 
-Exit code 4: the conditions did not hold and there is no else, so nothing was done.
-
-Examples:
-  quorate kv txn --if 'version(jobs/1) = 0' --then 'put jobs/1 n1' --else 'get jobs/1'
-  quorate kv txn < change.txt";
+Exit code 4: the conditions did not hold and there is no else, so nothing was done.";
 
 /// The parts of a transaction, split into statements.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]

@@ -11,12 +11,7 @@ use crate::context::Context;
 use crate::output;
 use crate::signals::StopSignals;
 
-pub(super) const EXAMPLES: &str = "\
-Examples:
-  quorate kv watch config/ --prefix              until it is stopped
-  quorate kv watch config/a --rev 17 --prev      from revision 17 on, with previous values
-  quorate kv watch jobs/1 --only deletes --changes 1    wait until it is deleted
-
+pub(super) const HELP: &str = "\
 The first line names the revision from which changes are shown, in JSON as {\"watching_from\": ...}.";
 
 /// A kind of changes.

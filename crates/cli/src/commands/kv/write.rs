@@ -4,7 +4,7 @@ use std::io::Read as _;
 
 use anyhow::Context as _;
 use quorate_client::Kv;
-use quorate_client::kv::{Read, pb, revision_of};
+use quorate_client::kv::{KeyRange, Read, pb, revision_of};
 use serde::Serialize;
 
 use super::encoding::Encoding;
@@ -13,19 +13,6 @@ use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 use crate::output;
-
-pub(super) const PUT_EXAMPLES: &str = "\
-Examples:
-  quorate kv put config/a 1
-  quorate kv put certs/a < a.pem                 the value from standard input, byte for byte
-  quorate kv put members/n1 up --lease s12       deleted when session 12 ends (`quorate node list`)
-  quorate kv put config/a 2 --prev               prints the previous value";
-
-pub(super) const DEL_EXAMPLES: &str = "\
-Examples:
-  quorate kv del config/a                        exit code 3 if it does not exist
-  quorate kv del config/ --prefix --dry-run      prints how many keys it would delete
-  quorate kv del config/ --prefix --prev         prints the previous values";
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct PutArgs {
@@ -145,20 +132,27 @@ impl DelArgs {
     ) -> anyhow::Result<u8> {
         let range = self.range.range(encoding)?;
         let is_single = range.is_single();
-        if careful.dry_run || !is_single {
-            let found = kv.range(Read::of(range.clone()).count_only()).await?;
-            let count = count_of(found.count, "key");
-            if careful.dry_run {
-                return context.say(&format!("would delete {count}"));
+        let missing = || {
+            let message = format!("key `{}` does not exist", self.range.first);
+            Failure::new(Code::NotFound, message).into()
+        };
+        let action = async {
+            let read = Read::of(range.clone()).keys_only();
+            let found = kv.range(read.limit(output::NAMES_SHOWN as u64)).await?;
+            let keys = found.kvs.iter().map(|pair| pair.key.escape_ascii());
+            let keys = output::some_of(keys, usize::try_from(found.count)?);
+            match found.count {
+                0 if is_single => Err(missing()),
+                0 => Ok("delete 0 keys".to_owned()),
+                count => Ok(format!("delete {}: {keys}", count_of(count, "key"))),
             }
-            context
-                .confirm(careful, &format!("Delete {count}?"))
-                .await?;
+        };
+        if !context.proceeds(careful, action).await? {
+            return Ok(0);
         }
         let answer = kv.delete(range, self.prev).await?;
         if is_single && answer.deleted == 0 {
-            let message = format!("key `{}` does not exist", self.range.first);
-            return Err(Failure::new(Code::NotFound, message).into());
+            return Err(missing());
         }
         let previous = answer.prev_kvs.iter();
         let deleted = Deleted {
@@ -191,11 +185,22 @@ pub(super) struct CompactArgs {
 impl CompactArgs {
     pub(super) async fn run(&self, context: &Context, kv: &Kv) -> anyhow::Result<u8> {
         let revision = self.revision;
-        if self.careful.dry_run {
-            return context.say(&format!("would compact to revision {revision}"));
+        let action = async {
+            // A read fails in the future, and before an earlier compaction, as this one would.
+            let read_at = |revision| kv.range(Read::of(KeyRange::key("/")).at(revision));
+            let what = || format!("compact to revision {revision}");
+            read_at(revision.saturating_sub(1))
+                .await
+                .with_context(what)?;
+            let found = read_at(revision).await.with_context(what)?;
+            let newest = revision_of(found.header.as_ref());
+            Ok(format!(
+                "compact to revision {revision} of {newest}, and discard the history before it"
+            ))
+        };
+        if !context.proceeds(self.careful, action).await? {
+            return Ok(0);
         }
-        let question = format!("Discard the history before revision {revision}?");
-        context.confirm(self.careful, &question).await?;
         let now = kv.compact(revision, self.physical).await?;
         let written = Written {
             revision: now,

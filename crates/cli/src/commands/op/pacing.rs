@@ -20,8 +20,8 @@ pub(super) struct PacingArgs {
     #[arg(long, value_name = "TIME")]
     #[serde(skip_serializing_if = "Option::is_none")]
     delay: Option<String>,
-    /// How long the first restarted node must stay well before the next is taken, and so must one
-    /// that fails after its step; 30s by default, 0s for not at all.
+    /// How long the first restarted node must stay healthy before the next step starts. The same
+    /// applies to a node that fails after its step. 30s by default; 0s turns it off.
     #[arg(long, value_name = "TIME")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) settle: Option<String>,

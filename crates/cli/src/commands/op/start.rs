@@ -24,23 +24,23 @@ pub(super) enum Kind {
         /// Finish all nodes with one value of this label, such as a zone, before the next value.
         #[arg(long, value_name = "LABEL")]
         by: Option<String>,
-        /// Do not have the node hand over what it leads first.
+        /// Do not drain each node before its step.
         #[arg(long)]
         no_drain: bool,
-        /// The command, as the agents know it, and further words for it. Write `--` before words
-        /// that begin with a dash.
+        /// A command from the agents' files, and its arguments. Write `--` before arguments that
+        /// begin with a dash.
         #[arg(required = true, value_name = "COMMAND")]
         command: Vec<String>,
     },
     /// Run COMMAND on each replica of each group below a prefix, never on the one that leads.
     ///
-    /// COMMAND gets the group's name. The nodes that stand in a group count as its replicas.
+    /// COMMAND gets the group's name. The nodes that contend in a group count as its replicas.
     Compact {
         #[command(flatten)]
         limits: LimitArgs,
-        /// The beginning of the groups' names.
+        /// Only groups whose name starts with this.
         prefix: String,
-        /// The command, as the agents know it.
+        /// A command from the agents' files.
         command: String,
     },
     /// Change a schema: expand it, work through the groups below a prefix, then contract it.
@@ -49,22 +49,22 @@ pub(super) enum Kind {
     Migrate {
         #[command(flatten)]
         limits: LimitArgs,
-        /// The beginning of the groups' names.
+        /// Only groups whose name starts with this.
         prefix: String,
         /// The group whose leader expands and contracts; by default the first one below the prefix.
         #[arg(long, value_name = "GROUP")]
         by: Option<String>,
-        /// The command that makes old and new data possible side by side.
+        /// The command that adds the new schema beside the old one.
         #[arg(long, value_name = "COMMAND")]
         expand: String,
-        /// The command that converts the data of a group, whose name it gets.
+        /// The command that converts a group's data. It gets the group's name.
         #[arg(long, value_name = "COMMAND")]
         backfill: String,
-        /// The command that ends the old form for good.
+        /// The command that removes the old schema. It cannot be undone.
         #[arg(long, value_name = "COMMAND")]
         contract: String,
     },
-    /// Start what a file describes: TOML, or JSON as `--dry-run -o json` shows it.
+    /// Start the operation in a file: TOML, or JSON as `--dry-run -o json` shows it.
     Plan {
         /// The file.
         file: PathBuf,
@@ -76,10 +76,10 @@ pub(super) enum Kind {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct LimitArgs {
-    /// Take no node if more than N would then be unavailable, whatever the cause.
+    /// Start no step that would leave more than N nodes unavailable, whatever the cause.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     max_unavailable: u32,
-    /// Also at most one with the same value of this label, or N: `LABEL=N`.
+    /// Also allow only one unavailable node for each value of this label, or N with `LABEL=N`.
     #[arg(long, value_name = "LABEL", value_parser = file::parse_per)]
     per: Option<(String, u32)>,
     /// How many steps may fail before the operation pauses.
@@ -88,7 +88,7 @@ pub(super) struct LimitArgs {
     /// How often a step is tried before it has failed.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     tries: u32,
-    /// Go on even if a group has no other contender meanwhile.
+    /// Continue even if a step leaves a group without a contender.
     #[arg(long)]
     may_strand: bool,
     #[command(flatten)]

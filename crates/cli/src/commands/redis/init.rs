@@ -29,7 +29,7 @@ pub(super) struct InitArgs {
     /// The names or IP addresses of three to seven hosts.
     #[arg(long, value_name = "HOST,...", value_parser = input::words)]
     hosts: Vec<List<String>>,
-    /// Those of the hosts that have no Redis, and only take part in elections.
+    /// Hosts that have no Redis, and only take part in elections.
     #[arg(long, value_name = "HOST,...", value_parser = input::words)]
     without_redis: Vec<List<String>>,
     /// Take the sets, ports and passwords from this host's `sentinel.conf`, and without --hosts the
@@ -39,13 +39,13 @@ pub(super) struct InitArgs {
     /// The port of Redis on each host.
     #[arg(long, value_name = "PORT", default_value_t = 6379)]
     redis_port: u16,
-    /// Its password. Prefer QUORATE_REDIS_PASSWORD: others can see command lines.
+    /// Redis's password. Prefer QUORATE_REDIS_PASSWORD: others can see command lines.
     #[arg(long, value_name = "TEXT")]
     redis_password: Option<String>,
     /// The port for Sentinel clients.
     #[arg(long, value_name = "PORT", default_value_t = 26379)]
     sentinel_port: u16,
-    /// The password that they must send. Prefer QUORATE_SENTINEL_PASSWORD.
+    /// Password of the Sentinel port. Prefer QUORATE_SENTINEL_PASSWORD.
     #[arg(long, value_name = "TEXT")]
     sentinel_password: Option<String>,
     /// The port of Quorate's API.

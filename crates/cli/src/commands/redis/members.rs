@@ -63,12 +63,12 @@ async fn resize(
         set.name,
         if is_added { "with" } else { "without" }
     );
-    if args.set.careful.dry_run {
-        return context.say(&format!("would {what}")).map(|_| None);
+    if !context
+        .proceeds(args.set.careful, async { Ok(what) })
+        .await?
+    {
+        return Ok(None);
     }
-    context
-        .confirm(args.set.careful, &format!("Do you want to {what}?"))
-        .await?;
     // An agent that has just started is listed a moment before it offers its database.
     let began = Instant::now();
     while is_added && began.elapsed() < context.timeout() {

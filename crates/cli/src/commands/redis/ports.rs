@@ -19,19 +19,19 @@ pub(super) struct PortArgs {
     /// The user of the agents' Sentinel ports.
     #[arg(long, value_name = "NAME")]
     sentinel_user: Option<String>,
-    /// Their password. Prefer QUORATE_SENTINEL_PASSWORD: others can see command lines.
+    /// Password of that user. Prefer QUORATE_SENTINEL_PASSWORD: others can see command lines.
     #[arg(long, value_name = "TEXT")]
     sentinel_password: Option<String>,
-    /// The authority that signs their certificates, if they use TLS.
+    /// CA certificate that verifies the Sentinel ports, if they use TLS.
     #[arg(long, value_name = "FILE")]
     sentinel_ca: Option<PathBuf>,
-    /// A certificate to show to them.
+    /// Client certificate for the Sentinel ports.
     #[arg(long, value_name = "FILE", requires_all = ["sentinel_ca", "sentinel_key"])]
     sentinel_cert: Option<PathBuf>,
-    /// Its key.
+    /// Private key of that certificate.
     #[arg(long, value_name = "FILE", requires = "sentinel_cert")]
     sentinel_key: Option<PathBuf>,
-    /// Accept their certificates even if those do not name their hosts.
+    /// Accept a Sentinel port's certificate even if it does not name its host.
     #[arg(long, requires = "sentinel_ca")]
     sentinel_skip_name_check: bool,
 }

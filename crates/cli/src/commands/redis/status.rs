@@ -14,6 +14,7 @@ use super::ports::PortArgs;
 use super::{Set, is_healthy};
 use crate::context::Context;
 use crate::output::{self, Table, or_dash};
+use crate::verdict::Verdict;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct StatusArgs {
@@ -45,6 +46,39 @@ struct Report {
     /// Whether its primary would go on taking writes without any agent.
     outlasts_agents: bool,
     warnings: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Judged<'a> {
+    verdict: Verdict,
+    #[serde(flatten)]
+    report: &'a Report,
+}
+
+impl Report {
+    fn verdict(&self, set: &Set, is_elected: bool) -> Verdict {
+        let with_role = |role| self.replicas.iter().find(|row| row.role == role);
+        let of_row = |row: &Row| Some(format!("{}: {}", row.node, row.problem.as_ref()?));
+        let mut problems = Vec::from_iter(self.replicas.iter().filter_map(of_row));
+        problems.extend(self.warnings.iter().cloned());
+        let paused = "it is paused, so a primary that fails is not replaced";
+        problems.extend(self.is_paused.then(|| paused.to_owned()));
+        if let Some(primary) = with_role("primary") {
+            let (name, count) = (&set.name, self.replicas.len());
+            let summary = format!(
+                "{} is the primary of `{name}`, which has {count} instances",
+                primary.node
+            );
+            return Verdict::of(summary, problems);
+        }
+        // A primary can take writes without its agent, so silence proves no outage.
+        let is_silent = self.replicas.iter().all(|row| row.role == "unknown");
+        if is_elected || is_silent || with_role("replica").is_some() {
+            problems.insert(0, "no primary is confirmed, so writes may fail".to_owned());
+            return Verdict::of(String::new(), problems);
+        }
+        Verdict::unavailable(format!("`{}` has no primary", set.name), problems)
+    }
 }
 
 fn row(node: NodeName, answer: Result<Status, String>, end: Option<DataPosition>) -> Row {
@@ -209,7 +243,15 @@ impl StatusArgs {
             recovers: setting(&group.group.spec, RECOVERY_LABEL).is_some(),
             is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
         };
-        context.print(&report, |report| print(&set, report))?;
+        let verdict = report.verdict(&set, group.group.state.leader().is_some());
+        let judged = Judged {
+            verdict,
+            report: &report,
+        };
+        context.print(&judged, |judged| {
+            output::lines([judged.verdict.line().as_str(), ""])?;
+            print(&set, &report)
+        })?;
         let is_well =
             report.warnings.is_empty() && report.replicas.iter().all(|it| it.problem.is_none());
         Ok(u8::from(!is_well))

@@ -70,7 +70,7 @@ impl WinnerArgs {
         if choice.begin(&what).await? {
             return choice.finish().await;
         }
-        context.say(&format!("would {what}"))
+        Ok(0)
     }
 
     pub(super) async fn restore(&self, context: &Context) -> anyhow::Result<u8> {
@@ -90,7 +90,7 @@ impl WinnerArgs {
             "park the other instances of `{name}`, and replace all its data by a backup on {node}"
         );
         if !choice.begin(&what).await? {
-            return context.say(&format!("would {what}"));
+            return Ok(0);
         }
         output::note(format!(
             "the other instances are parked. Stop the Redis of {node}, put the backup in place of its files, and start it. \
@@ -207,13 +207,13 @@ impl<'a> Choice<'a> {
     async fn begin(&self, what: &str) -> anyhow::Result<bool> {
         self.check_others().await?;
         let careful = self.args.chosen.set.careful;
-        if careful.dry_run {
+        if !self
+            .context
+            .proceeds(careful, async { Ok(what.to_owned()) })
+            .await?
+        {
             return Ok(false);
         }
-        (self
-            .context
-            .confirm(careful, &format!("Do you want to {what}?")))
-        .await?;
         let label = (WINNER_LABEL, Some(self.node.as_str()));
         self.set.set_labels(&self.client, &[label]).await?;
         let unparked = async |_| {

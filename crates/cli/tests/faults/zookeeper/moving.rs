@@ -148,6 +148,14 @@ async fn a_failed_import_can_be_abandoned() {
     let client = servers.cluster.client();
     client.import_znodes(true, 0, &[]).await.unwrap();
     assert!(Client::connect(servers.socket(0), &Hello::new(40_000)).is_err());
+    let dry_run = ["import", "zookeeper", "--abandon", "--dry-run"];
+    assert!(
+        servers
+            .cluster
+            .run(&dry_run)
+            .ok()
+            .starts_with("would abandon")
+    );
     abandon().ok();
     let status = servers.cluster.run(&["status"]).ok();
     assert!(!status.contains("import"), "{status}");
