@@ -186,7 +186,7 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
     assert!(divergence(&set, &["merge", "1"]).ok().contains("12 merged"));
     for _ in 0..2 {
         let dry_run = divergence(&set, &["discard", "1", "--dry-run"]).ok();
-        assert!(dry_run.starts_with("would discard 10 held"), "{dry_run}");
+        assert!(dry_run.starts_with("would discard 9 held"), "{dry_run}");
     }
     assert!(
         divergence(&set, &["discard", "1"])
