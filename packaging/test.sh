@@ -84,7 +84,7 @@ for _ in $(seq 100); do
     quorate kv put installed yes >/dev/null 2>&1 && break
     sleep 0.1
 done
-quorate status | head -n 7
+quorate status | head -n 8
 
 echo "== upgrade"
 echo "# mine" >>/etc/quorate/server.toml

@@ -160,19 +160,6 @@ impl GroupStore {
         self.derived.phases[phase as usize]
     }
 
-    /// The number of groups that have contenders, but no leader.
-    #[must_use]
-    pub fn count_awaiting_leader(&self) -> usize {
-        let wanting = self.derived.wanting.iter();
-        let vacant = wanting.filter(|id| self.by_id(*id).phase == Phase::Vacant);
-        let electing = [Phase::Polling, Phase::Preparing, Phase::Revoking];
-        vacant.count()
-            + electing
-                .map(|phase| self.count_in(phase))
-                .iter()
-                .sum::<usize>()
-    }
-
     /// The groups that a session holds: prepares, leads, or is to release. In order of creation.
     pub fn held_by(&self, session: SessionId) -> impl Iterator<Item = &Group> {
         let held = self.seated(session, |seat| &seat.held);

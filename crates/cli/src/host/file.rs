@@ -32,6 +32,9 @@ pub(crate) struct HostsFile {
     pub(crate) without_redis: Vec<String>,
     pub(crate) client_port: u16,
     pub(crate) peer_port: u16,
+    /// Where Prometheus scrapes the server, which the client port does not allow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) metrics_port: Option<u16>,
     pub(crate) authority_key: String,
     pub(crate) sentinel: Table,
     pub(crate) databases: Table,
@@ -151,7 +154,12 @@ impl HostsFile {
             (name, port_in(self.redis_table(set)))
         };
         let mut taken = BTreeSet::from([0]);
-        for (name, port) in own.into_iter().chain(self.databases.keys().map(of_set)) {
+        let metrics = (self.metrics_port).map(|port| ("metrics_port".to_owned(), Some(port)));
+        for (name, port) in own
+            .into_iter()
+            .chain(metrics)
+            .chain(self.databases.keys().map(of_set))
+        {
             if !port.is_some_and(|port| taken.insert(port)) {
                 return Err(format!("`{name}` needs a port of its own, 1 to 65535"));
             }
@@ -231,6 +239,7 @@ impl HostsFile {
             data_dir: Some(directory.server()),
             client_listen: Some(listen_address(&profile.host, self.client_port)),
             peer_listen: Some(listen_address(&profile.host, self.peer_port)),
+            metrics_listen: (self.metrics_port).map(|port| listen_address(&profile.host, port)),
             initial_cluster: Some(profile.founders.clone()),
             // Otherwise two hosts with empty disks would found a second cluster.
             found_with: Some(FoundWith::All),

@@ -114,7 +114,7 @@ pub(super) fn explain(
         let mut nodes = (group.contenders.keys()).filter_map(|it| state.session(*it)?.node.as_ref());
         let node = nodes.find(|it| found.phase == Phase::Vacant && state.nodes().is_drained_by_step(it))?;
         Some(format!(
-            "a step keeps `{node}` drained; if it runs and has its data, `quorate node uncordon {node}` lets it lead"
+            "a step keeps `{node}` drained; if it runs and has its data, `quorate node undrain {node}` lets it lead"
         ))
     });
     let held = held_handover(state, group);

@@ -134,6 +134,10 @@ pub(crate) enum RefusedPeer {
         "the refused server is member {theirs}, but its certificate is member {named}'s: give each member its own, or one that names no member"
     )]
     OthersCertificate { theirs: ReplicaId, named: ReplicaId },
+    #[error(
+        "the refused server's certificate is a client's: give it one with the key usage serverAuth"
+    )]
+    ClientsCertificate,
     #[error("the handshake failed: {why}")]
     Garbage { why: String },
 }
@@ -150,7 +154,7 @@ impl RefusedPeer {
             Self::Removed { .. } => "removed",
             Self::DiskChanged { .. } | Self::UnknownToSurvivor { .. } => "disk_changed",
             Self::OlderRelease { .. } => "features",
-            Self::OthersCertificate { .. } => "others_certificate",
+            Self::OthersCertificate { .. } | Self::ClientsCertificate => "others_certificate",
             Self::Garbage { .. } => "garbage",
         }
     }
@@ -359,6 +363,10 @@ impl Introduction {
     }
 
     async fn check(self: &Arc<Self>, theirs: &Handshake, names: &Names) -> Result<(), RefusedPeer> {
+        // One authority may sign the certificates of both ports.
+        if names.is_only_client {
+            return Err(RefusedPeer::ClientsCertificate);
+        }
         if theirs.cluster != self.cluster {
             return Err(RefusedPeer::ForeignCluster {
                 theirs: theirs.cluster,

@@ -11,6 +11,8 @@ use x509_parser::parse_x509_certificate;
 pub(crate) struct Names {
     common: Option<String>,
     hosts: Vec<String>,
+    /// Whether its key usage rules out a server.
+    pub(crate) is_only_client: bool,
 }
 
 impl Names {
@@ -22,7 +24,9 @@ impl Names {
         };
         let hosts = certificate.subject_alternative_name().ok().flatten();
         let hosts = hosts.iter().flat_map(|hosts| &hosts.value.general_names);
+        let usage = certificate.extended_key_usage().ok().flatten();
         Self {
+            is_only_client: usage.is_some_and(|usage| !usage.value.server_auth && !usage.value.any),
             common: common_name(&certificate),
             hosts: hosts
                 .filter_map(|host| match host {

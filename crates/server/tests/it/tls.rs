@@ -34,7 +34,10 @@ impl Authority {
 
     /// A certificate for a common name, valid at every address a test may use.
     pub(crate) fn issue(&self, name: &str, hosts: &[String]) -> TlsFiles {
-        let mut params = CertificateParams::new(hosts.to_vec()).unwrap();
+        self.sign(name, CertificateParams::new(hosts.to_vec()).unwrap())
+    }
+
+    fn sign(&self, name: &str, mut params: CertificateParams) -> TlsFiles {
         params.distinguished_name.push(DnType::CommonName, name);
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
@@ -254,6 +257,26 @@ async fn a_member_cannot_speak_as_another_by_its_own_certificate() {
     assert_eq!(cluster.server(2).role_view().leader, None);
     // A certificate for all members names none.
     start("database").await.leader().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_of_the_same_authority_cannot_speak_as_a_member() {
+    let authority = Authority::new("Test CA");
+    let cluster = Cluster::start_with(3, |config| {
+        let mut params = CertificateParams::new([config.client_listen.ip().to_string()]).unwrap();
+        if config.name == "s3" {
+            params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ClientAuth];
+        }
+        config.peer_tls = Some(authority.sign(&config.name, params));
+    })
+    .await;
+    eventually("the refusal", || {
+        let metrics = cluster.server(0).metrics_text();
+        let refused = "quorate_peer_refused_total{reason=\"others_certificate\"}";
+        metrics.contains(refused).then_some(())
+    })
+    .await;
+    assert_eq!(cluster.server(2).role_view().leader, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

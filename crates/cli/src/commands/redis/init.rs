@@ -180,6 +180,7 @@ impl InitArgs {
             hosts,
             client_port: self.client_port,
             peer_port: self.peer_port,
+            metrics_port: None,
             authority_key: new_authority_key()?,
             sentinel: settings.sentinel,
             databases: settings.databases,
