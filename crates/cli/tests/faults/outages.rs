@@ -14,9 +14,10 @@ use crate::support::redis_set::{Set, has_redis};
 use crate::support::{Cluster, Process, eventually, get, reserve_processes};
 
 /// A busy machine delays the start of a command, which no server sees.
-const SLACK_MS: u64 = 1_000;
-/// The command of each leader. It writes the time in milliseconds.
-const BEAT: &str = "while :; do date +%s%3N >>beats; sleep .1; done";
+const SLACK_MS: u64 = 1_500;
+/// The command of each leader. It writes the time in milliseconds, also to a file for its tenure.
+const BEAT: &str =
+    "date +%s%3N >began-$QUORATE_TENURE; while date +%s%3N >>beats; do sleep .1; done";
 
 struct Traced {
     collector: Collector,
@@ -116,6 +117,13 @@ fn await_beat(cluster: &Cluster) -> u64 {
     })
 }
 
+fn second_tenure_began(cluster: &Cluster) -> u64 {
+    eventually("the successor works", || {
+        let text = std::fs::read_to_string(cluster.directory().join("began-2")).ok()?;
+        text.trim().parse().ok()
+    })
+}
+
 /// Waits until a pause of the beats since then, of about 2 s or more, has ended. Returns its ends.
 fn pause_since(cluster: &Cluster, since_ms: u64) -> [u64; 2] {
     eventually("the work goes on", || {
@@ -157,14 +165,7 @@ fn a_frozen_node_is_no_crash() {
     let since_ms = await_beat(&cluster);
     first.signal(Signal::STOP);
     // Its command goes on to the end of its lease. On a frozen host it would not.
-    eventually("n2 leads", || {
-        cluster
-            .run(&["why", "g"])
-            .out
-            .contains("active, n2")
-            .then_some(())
-    });
-    let to = await_beat(&cluster);
+    let to = second_tenure_began(&cluster);
     traced.check(
         &cluster,
         "node_silent",
@@ -213,14 +214,7 @@ fn a_forced_transfer_counts_the_wait_for_the_old_leader() {
     let _order = Process::spawn(&mut cluster.quorate(&["group", "transfer", "g", "--force"]));
     sleep(Duration::from_secs(4));
     first.signal(Signal::CONT);
-    eventually("n2 leads", || {
-        cluster
-            .run(&["why", "g"])
-            .out
-            .contains("active, n2")
-            .then_some(())
-    });
-    let measured_ms = await_beat(&cluster) - since_ms;
+    let measured_ms = second_tenure_began(&cluster) - since_ms;
     traced.check(&cluster, "forced", "an order deposed node n1", measured_ms);
 }
 

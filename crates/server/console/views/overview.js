@@ -8,7 +8,7 @@ import { serverCard } from "./servers.js";
 
 /**
  * @typedef {{servers: import("./servers.js").Server[], mode: string, mode_reasons: string[],
- *   version: string, nodes_unhealthy: number | null, outages: import("./outages.js").Outage[],
+ *   version: string, nodes_troubled: number | null, outages: import("./outages.js").Outage[],
  *   last_hour: import("../charts.js").Minute[],
  *   quorum: {can_commit: boolean, term: number},
  *   warnings: {message: string}[], groups: number, groups_leaderless: number,
@@ -53,7 +53,7 @@ function workTiles(it) {
     ],
     [
       "Unhealthy nodes",
-      it.nodes_unhealthy,
+      it.nodes_troubled,
       "by their agents' reports",
       "warn",
       url("nodes", { troubled: "true" }),
@@ -140,7 +140,7 @@ export function overview(answer) {
     card(
       "Commands",
       command("Ask each server for its own warnings", "status"),
-      answer.nodes_unhealthy !== null && command("See what to tune", "advise"),
+      answer.nodes_troubled !== null && command("See what to tune", "advise"),
     ),
   ];
 }

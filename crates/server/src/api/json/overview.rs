@@ -190,7 +190,7 @@ impl Ask {
             "operations_paused": operations.map(|it| it.paused),
             "approvals_waiting": waiting.count(),
             "divergences_open": open.count(),
-            "nodes_unhealthy": operations.map(|it| it.nodes_unhealthy + it.agents_missing),
+            "nodes_troubled": operations.map(|it| it.nodes_unhealthy + it.agents_missing),
             "outages": self.last_outages(|_| true),
             "last_hour": self.last_hour(),
         }))
