@@ -17,13 +17,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use peers::{ask, open_port};
+pub use quorate_client::FIRST_PRIMARY_LABEL;
 use quorate_client::{GroupName, GroupSpec, NodeHealth, Time};
 use quorate_failover::{Question, Status, View};
 pub(crate) use runner::Runner;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot, watch};
 
-/// In a group's `prefer`, this label names the node whose data a new replica set begins with.
-pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
 /// In a group's `prefer`, this label names the node whose data is to replace that of all others.
 pub const WINNER_LABEL: &str = "quorate/winner";
 /// In a group's `prefer`, this label pauses failover. No node has any of these labels.

@@ -72,9 +72,15 @@ pub(crate) struct Careful {
 }
 
 impl Careful {
-    /// Whether the user is asked for confirmation: somebody must see the question, and answer it.
+    /// Whether the user is asked for confirmation.
     pub(crate) fn asks(self) -> bool {
-        !self.yes && std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+        !self.yes && std::io::stdin().is_terminal()
+    }
+
+    /// For a command that was released without a question. A script that is started from a
+    /// terminal would wait for the answer.
+    pub(crate) fn unasked(self) -> Self {
+        Self { yes: true, ..self }
     }
 }
 

@@ -81,7 +81,7 @@ pub use quorate_types::{
     SetChange, ShardId, ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots,
     StepCondition, StepOrder, StepOutcome, StepPlace, StepReport, TenureNumber, Time, slot_of,
 };
-pub use quorate_types::{PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL};
+pub use quorate_types::{FIRST_PRIMARY_LABEL, PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL};
 pub use quorate_wire::api;
 pub use quorate_wire::api::{
     AccessGrant, AccessRole, Action, ApiError, ApiErrorKind, Cause, ContenderSpec, DeposeQuorum,

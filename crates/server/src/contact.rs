@@ -250,6 +250,9 @@ async fn follow_leader(api: &ApiState) -> Result<Infallible, watch::error::RecvE
     loop {
         role.wait_for(|it| it.leader.is_none()).await?;
         let lost_at = Some(Instant::now());
+        if api.contact.has_caught_up() {
+            crate::history::on_leader_lost(api);
+        }
         (api.contact.0).send_modify(|it| (it.lost_at, it.intervals_behind) = (lost_at, 0));
         role.wait_for(|it| it.leader.is_some()).await?;
         let found_at = Some(Instant::now());

@@ -30,7 +30,7 @@ use quorate_types::{
 };
 
 use self::diagnosis::{Silence, Trouble};
-pub(crate) use self::quorum_gaps::on_quorum_confirmed;
+pub(crate) use self::quorum_gaps::{on_leader_lost, on_quorum_confirmed};
 pub use self::report::{
     Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, OutageSum, Report,
     Sample,
@@ -74,6 +74,8 @@ pub(crate) struct History {
     queued: tokio::sync::Notify,
     /// Whether a thread is setting the file's time.
     is_stamping: AtomicBool,
+    /// Whether an outage, a handover or a step of the dates was noted since the last save.
+    has_news: AtomicBool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -153,6 +155,7 @@ impl History {
             queue: Mutex::default(),
             queued: tokio::sync::Notify::new(),
             is_stamping: AtomicBool::new(false),
+            has_news: AtomicBool::new(false),
         }
     }
 
@@ -162,6 +165,7 @@ impl History {
         if lock(&self.gaps).confirmed_ms.is_none() {
             return;
         }
+        self.has_news.store(false, Ordering::Relaxed);
         let events = lock(&self.events).clone();
         let text = serde_json::to_vec(&(self.cluster, events)).expect("it has a JSON form");
         let aside = self.path.with_extension("new");

@@ -33,6 +33,7 @@ fn cause(outage: &Outage) -> String {
         OutageCause::Forced => format!("an order deposed node {node}"),
         OutageCause::Deposed => format!("the other contenders reported node {node} as faulty"),
         OutageCause::HandoverOverdue => format!("node {node} missed the deadline of a handover"),
+        OutageCause::NoSuccessor => format!("node {node} left, and no successor was ready"),
     }
 }
 

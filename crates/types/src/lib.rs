@@ -50,9 +50,9 @@ pub use shard::{
     stable_hash,
 };
 pub use spec::{
-    BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, FIXED_SLOTS_LABEL,
-    GroupSpec, NodeAdmission, OverduePolicy, REASON_BYTES_MAX, RECOVERY_LABEL, SPEC_BYTES_MAX,
-    TransferMode,
+    BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, FIRST_PRIMARY_LABEL,
+    FIXED_SLOTS_LABEL, GroupSpec, NodeAdmission, OverduePolicy, REASON_BYTES_MAX, RECOVERY_LABEL,
+    SPEC_BYTES_MAX, TransferMode,
 };
 pub use tenure::{
     Cause, Directive, DirectiveKind, FaultReport, GroupKey, Part, Phase, Position, Predecessor,

@@ -32,11 +32,13 @@ pub enum OutageCause {
     Deposed,
     /// The leader missed the deadline of a handover.
     HandoverOverdue,
+    /// The leader left on purpose, and no successor was ready within a TTL.
+    NoSuccessor,
 }
 
 impl OutageCause {
     /// All causes.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::NodeCrashed,
         Self::NodeSilent,
         Self::NodeUnhealthy,
@@ -48,6 +50,7 @@ impl OutageCause {
         Self::Forced,
         Self::Deposed,
         Self::HandoverOverdue,
+        Self::NoSuccessor,
     ];
 
     /// Its name in JSON, metrics and traces.
@@ -65,6 +68,7 @@ impl OutageCause {
             Self::Forced => "forced",
             Self::Deposed => "deposed",
             Self::HandoverOverdue => "handover_overdue",
+            Self::NoSuccessor => "no_successor",
         }
     }
 }
@@ -83,6 +87,8 @@ pub struct OutageId {
 pub struct Outage {
     /// Its identity.
     pub id: OutageId,
+    /// False in the first record of a long one, which a last record replaces.
+    pub is_over: bool,
     /// What happened.
     pub cause: OutageCause,
     /// What the node's agent has said, if anything.

@@ -15,6 +15,8 @@ pub const EPHEMERAL_LABEL: &str = "quorate.ephemeral";
 /// In a group's `prefer`, this label lets its replica set elect the newest remaining data once all
 /// members have answered (docs/internals/failover.md#recovery). No node has it.
 pub const RECOVERY_LABEL: &str = "quorate/recovers";
+/// In a group's `prefer`, this label names the node whose data a managed database begins with.
+pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
 /// In the `prefer` of a set's group spec, this label forbids splits and merges. No node has it.
 pub const FIXED_SLOTS_LABEL: &str = "quorate/fixed-slots";
 /// Longest reason in a fault report, in bytes.
@@ -147,6 +149,14 @@ impl GroupSpec {
     /// database's pause, and match no node.
     pub fn reserved_labels(&self) -> impl Iterator<Item = &(String, String)> {
         self.prefer.iter().filter(|it| it.0.starts_with("quorate/"))
+    }
+
+    /// Whether agents manage a database in this group.
+    #[must_use]
+    pub fn is_database(&self) -> bool {
+        self.prefer
+            .iter()
+            .any(|(key, _)| key == FIRST_PRIMARY_LABEL)
     }
 
     /// Adds the [reserved labels](Self::reserved_labels) of `old` for which it has no value.

@@ -13,6 +13,7 @@ fn outage(session: SessionKey, input: &mut Input<'_>) -> Outage {
             index: LogIndex(input.below(4)),
             session: Some(session.id),
         },
+        is_over: input.below(2) == 0,
         cause: OutageCause::ALL[usize::from(input.u8()) % OutageCause::ALL.len()],
         detail: input.text(),
         node: None,

@@ -22,13 +22,7 @@ impl AcceptLossArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (name, client) = (group_name(&self.name)?, context.client()?);
         let blocked = client.blocked_groups(&name).await?;
-        let electable = blocked
-            .groups
-            .iter()
-            .filter(|group| group.survivor.is_some())
-            .count();
-        let asks = self.careful.asks() && electable > 0 && context.format() != Format::Json;
-        if self.careful.dry_run || !(self.careful.yes || asks) {
+        if self.careful.dry_run || !self.careful.yes {
             return context.print(&blocked, preview);
         }
         if blocked.groups.is_empty() {
@@ -40,11 +34,6 @@ impl AcceptLossArgs {
         if context.format() != Format::Json {
             print_table(&blocked)?;
         }
-        let question = format!(
-            "This will elect {}, and lose all writes after these positions. Go on?",
-            output::counted(electable, "leader")
-        );
-        context.confirm(self.careful, &question).await?;
         let seen = self.seen.map_or(blocked.revision, quorate_client::Revision);
         let done = client.accept_loss(&name, seen).await?;
         let said = format!(

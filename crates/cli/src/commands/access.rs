@@ -275,7 +275,7 @@ async fn release_name(
             "free the name `{node}`, if a user owns it; {user} node or agent has that name"
         ))
     };
-    if !context.proceeds(careful, action).await? {
+    if !context.proceeds(careful.unasked(), action).await? {
         return Ok(0);
     }
     let done = client.release_name(&name).await?;
@@ -328,7 +328,7 @@ async fn revoke(
         }
         Ok(format!("take the role {name} of {on} away from `{user}`"))
     };
-    if !context.proceeds(careful, action).await? {
+    if !context.proceeds(careful.unasked(), action).await? {
         return Ok(0);
     }
     let done = client

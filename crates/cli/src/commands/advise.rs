@@ -80,8 +80,9 @@ fn clock_skew(reports: &[Report]) -> Option<String> {
 impl AdviseArgs {
     /// The servers' histories, and why others are missing.
     async fn gather(&self, context: &Context) -> anyhow::Result<(Vec<Report>, Vec<String>)> {
-        let members = super::status::members_with_state(context).await?;
+        let (members, silent) = super::status::members_with_state(context).await?;
         let ask = async |endpoint: &String| {
+            anyhow::ensure!(!silent.contains(endpoint), "{endpoint} does not answer");
             let document = context
                 .client_of(std::slice::from_ref(endpoint))?
                 .history(self.since.0)

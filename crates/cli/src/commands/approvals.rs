@@ -74,7 +74,7 @@ impl ApprovalsArgs {
                     let WaitingChange { by, what, .. } = find(&changes, *number)?;
                     Ok(format!("drop change {number} of {by}: {what}"))
                 };
-                if !context.proceeds(*careful, action).await? {
+                if !context.proceeds(careful.unasked(), action).await? {
                     return Ok(0);
                 }
                 let id = ChangeNumber(*number);

@@ -221,7 +221,7 @@ impl AuditArgs {
                     ..*careful
                 };
                 if !context
-                    .proceeds(careful, recording(context, prefix, *off))
+                    .proceeds(careful.unasked(), recording(context, prefix, *off))
                     .await?
                 {
                     return Ok(0);
@@ -265,7 +265,7 @@ async fn turn_off(context: &Context, careful: Careful) -> anyhow::Result<u8> {
             false => "leave the audit log off".to_owned(),
         })
     };
-    if !context.proceeds(careful, action).await? {
+    if !context.proceeds(careful.unasked(), action).await? {
         return Ok(0);
     }
     let done = client.change_access(AccessChange::Record(false)).await?;
@@ -292,7 +292,7 @@ async fn keep(context: &Context, kept: Keeping, careful: Careful) -> anyhow::Res
             "{change}, and delete those of its {items} items that are from before {oldest} UTC"
         ))
     };
-    if !context.proceeds(careful, action).await? {
+    if !context.proceeds(careful.unasked(), action).await? {
         return Ok(0);
     }
     let change = AccessChange::KeepRecord { kept_ms: kept.0 };

@@ -186,12 +186,6 @@ impl DivergenceArgs {
                 let mut done = find(&client, ordered.id).await?;
                 // Scripts may repeat the command.
                 if done.tail.state != TailState::Resolved {
-                    if !careful.dry_run && done.tail.state == TailState::Saved {
-                        let (tail, held) = (&done.tail, done.tail.counts.held);
-                        let (node, shard) = (&tail.node, &tail.shard.name);
-                        let question = format!("Merge {held} held writes of {node} into {shard}?");
-                        context.confirm(*careful, &question).await?;
-                    }
                     done = steer(&client, &done, order, ordered.wait).await?;
                 }
                 let text = match done.tail.preview {

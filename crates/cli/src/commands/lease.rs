@@ -157,6 +157,7 @@ async fn revoke(context: &Context, kv: &Kv, lease: i64, careful: Careful) -> any
     let many = i64::try_from(found.keys.len()).unwrap_or(i64::MAX);
     let keys = count_of(many, "key");
     let action = async { Ok(format!("revoke lease {lease:x} and delete its {keys}")) };
+    let careful = if many > 0 { careful } else { careful.unasked() };
     if !context.proceeds(careful, action).await? {
         return Ok(0);
     }

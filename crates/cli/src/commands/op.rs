@@ -120,7 +120,7 @@ impl OpArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         if let Some(careful) = self.verb.careful()
             && !context
-                .proceeds(careful, preview::action(context, &self.verb))
+                .proceeds(careful.unasked(), preview::action(context, &self.verb))
                 .await?
         {
             return Ok(0);

@@ -96,7 +96,7 @@ impl RecoverArgs {
                     summary.term
                 ))
             };
-            if !context.proceeds(self.careful, action).await? {
+            if !context.proceeds(self.careful.unasked(), action).await? {
                 return Ok(0);
             }
             Aside::write(out, Kind::Snapshot, &rescued.pack()?)?;

@@ -335,7 +335,7 @@ impl RestoreArgs {
         };
         let (epoch, remark) = search.choose(context, self.epoch.map(ClusterEpoch)).await;
         let action = async { self.action(&summary, &config.data_dir, epoch) };
-        if !context.proceeds(self.careful, action).await? {
+        if !context.proceeds(self.careful.unasked(), action).await? {
             remark.into_iter().for_each(output::note);
             return Ok(0);
         }

@@ -82,7 +82,12 @@ struct Status {
 
 impl StatusArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
-        let servers = ask_all(context, !self.only_endpoints).await?;
+        let asked = ask_all(context, !self.only_endpoints).await;
+        let is_silent = |error: &anyhow::Error| crate::hint::code_of(error) == Code::Unavailable;
+        if context.format() == Format::Table && asked.as_ref().is_err_and(is_silent) {
+            output::line("unavailable: no server answers")?;
+        }
+        let servers = asked?;
         let verdict = health::judge(context, &servers, self.only_endpoints).await?;
         match context.format() {
             Format::Json => output::json(&Status {
@@ -217,10 +222,13 @@ async fn ask_all(context: &Context, members_too: bool) -> anyhow::Result<Vec<Ask
 }
 
 /// The id and, if known, the client endpoint of each member that is not a witness.
+/// The second list has the endpoints that did not answer.
 pub(super) async fn members_with_state(
     context: &Context,
-) -> anyhow::Result<Vec<(ReplicaId, Option<String>)>> {
+) -> anyhow::Result<(Vec<(ReplicaId, Option<String>)>, Vec<String>)> {
     let asked = ask_all(context, true).await?;
+    let silent = asked.iter().filter(|server| server.status.is_none());
+    let silent = silent.map(|server| server.endpoint.clone()).collect();
     let answered = (asked.iter()).filter_map(|it| Some((&it.endpoint, it.status.as_ref()?)));
     let (endpoint, newest) =
         (answered.max_by_key(|(_, it)| it.config_epoch)).expect("one has answered");
@@ -231,7 +239,7 @@ pub(super) async fn members_with_state(
             address.map(|it| format!("{}://{it}", scheme_of(endpoint))),
         )
     });
-    Ok(members.collect())
+    Ok((members.collect(), silent))
 }
 
 /// The warnings of all members that answer.

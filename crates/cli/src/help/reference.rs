@@ -28,8 +28,8 @@ const OPENING: &str = "\
 - A command is a noun and a verb. `list` shows what exists, and `show` or `status` one of them.
 - `undrain` undoes `drain`, and `uncordon` undoes `cordon`.
 - Every destructive command takes `--dry-run`, which says what would happen and changes nothing.
-- At a terminal, a destructive command asks first; `--yes` (`-y`) skips the question. In a script it
-  does not ask. Only `accept-loss`, and `certs create` over existing files, need `--yes` there.
+- Many of them ask first if standard input is a terminal. All take `--yes` (`-y`), and never ask
+  with it. Only `accept-loss`, and `certs create` over existing files, need `--yes` in a script.
 - `status` and `redis status` open with a verdict: `healthy`, `needs attention` or `unavailable`.
   With `-o json`, `verdict.state` is `healthy`, `needs_attention` or `unavailable`.
 - A flag can be set in the environment: `--state-dir` is `QUORATE_STATE_DIR`. `--yes`, `--force`,

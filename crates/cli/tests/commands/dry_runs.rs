@@ -40,14 +40,13 @@ const DRY_RUNS: [(&str, &str); 27] = [
 ];
 
 /// These name something that does not exist.
-const REFUSED: [&str; 19] = [
+const REFUSED: [&str; 18] = [
     "access revoke bob viewer",
     "group delete none",
     "group delete g --if-revision 99999",
     "group transfer g --force --to none",
     "group transfer g --abort",
     "kv compact 99999",
-    "kv del none",
     "lease revoke ffff",
     "member remove none",
     "node drain none",

@@ -41,6 +41,10 @@ fn the_check_of_a_server_names_the_line_of_a_mistake() {
             "log_filter = 'h2=loud'",
             "line 4: `log_filter` is `h2=loud`",
         ),
+        (
+            "metrics_listen = '0.0.0.0:2379'",
+            "the port of `client_listen`",
+        ),
         ("disk_stall_ms = 1", "line 4: `disk_stall_ms` is `1`"),
         ("heartbeat_min_ms = 30", "it belongs in [timing]"),
         ("[timing]\ninsecure = true", "it belongs at the top"),

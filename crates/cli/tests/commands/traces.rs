@@ -103,7 +103,10 @@ fn a_call_and_a_failover_are_each_one_trace_that_the_logs_name() {
         let trace = hex(&failover.trace_id);
         seen.push(failover.trace_id);
         let items = cluster.run(&["audit", "group", "g", "-o", "json"]).ok();
-        (items.matches(&trace).count() == 2).then_some(trace)
+        let tenures = items
+            .lines()
+            .filter(|line| line.contains("\"kind\":\"tenure_"));
+        (tenures.filter(|line| line.contains(&trace)).count() == 2).then_some(trace)
     });
     let trace = trace.expect("the expiry and the report share a trace");
     eventually("the log names the trace", || {

@@ -54,7 +54,7 @@ impl Traced {
         let line = eventually(words, || {
             let log = cluster.run(&["audit", "all"]).ok();
             log.lines()
-                .find(|line| line.contains(words))
+                .find(|line| line.contains(words) && !line.contains("at least"))
                 .map(str::to_owned)
         });
         let span = (self.collector)
@@ -202,6 +202,66 @@ fn a_power_cut_of_the_servers_counts_from_their_last_quorum() {
 }
 
 #[test]
+fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
+    let (mut cluster, traced) = start(1);
+    let mut lost = contend(&cluster, "n1", "3s");
+    await_beat(&cluster);
+    eventually("the server has saved when the tenure began", || {
+        let saved = std::fs::read_to_string(cluster.data_dir(0).join("history.json")).ok()?;
+        saved.contains("\"dates\":[[").then_some(())
+    });
+    let since_ms = await_beat(&cluster);
+    cluster.kill_server(0);
+    lost.kill();
+    sleep(Duration::from_secs(6));
+    cluster.start_server(0);
+    cluster.wait_ready();
+    let _successor = contend(&cluster, "n2", "3s");
+    let measured_ms = second_tenure_began(&cluster) - since_ms;
+    traced.check(&cluster, "node_silent", "node n1 was", measured_ms);
+    eventually("the servers' outage does not count the group again", || {
+        let log = cluster.run(&["audit", "all"]).ok();
+        log.contains("no group lost its leader").then_some(())
+    });
+}
+
+#[test]
+fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
+    let (cluster, _traced) = start(3);
+    let mut only = contend(&cluster, "n1", "2s");
+    await_beat(&cluster);
+    only.kill();
+    for endpoint in cluster.endpoints() {
+        eventually("the crash is shown", || {
+            let page = get(&endpoint, "/api/v1/outages");
+            (page.contains("node n1 crashed") && page.contains("\"is_ongoing\":true")).then_some(())
+        });
+        assert!(get(&endpoint, "/metrics").contains("quorate_groups_leaderless 1\n"));
+    }
+}
+
+#[test]
+fn a_leader_that_leaves_without_a_successor_causes_an_outage() {
+    let (cluster, traced) = start(1);
+    let (first, _second) = (
+        contend(&cluster, "n1", "3s"),
+        contend(&cluster, "n2", "30s"),
+    );
+    cluster.run(&["node", "cordon", "n2"]).ok();
+    let since_ms = await_beat(&cluster);
+    first.signal(Signal::TERM);
+    sleep(Duration::from_secs(5));
+    cluster.run(&["node", "uncordon", "n2"]).ok();
+    let measured_ms = second_tenure_began(&cluster) - since_ms;
+    traced.check(
+        &cluster,
+        "no_successor",
+        "no successor was ready",
+        measured_ms,
+    );
+}
+
+#[test]
 fn a_forced_transfer_counts_the_wait_for_the_old_leader() {
     let (cluster, traced) = start(1);
     let (first, _second) = (
@@ -269,4 +329,37 @@ fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
     let ends = log.lines().filter(|line| line.contains("no longer leads"));
     let ends = Vec::from_iter(ends.map(|line| line.rsplit_once("): ").unwrap().1));
     assert_eq!(ends, ["it released the group", "it failed", "it failed"]);
+}
+
+#[test]
+fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
+    if !has_redis() {
+        return;
+    }
+    reserve_processes(6);
+    let (cluster, traced) = start(1);
+    let mut set = Set::prepare_on(cluster, 3);
+    set.create();
+    let primary = set.wait_linked();
+    let agent = set.nodes[primary].agent.as_ref().unwrap();
+    agent.signal(Signal::STOP);
+    sleep(Duration::from_secs(8));
+    assert_eq!(set.redis(primary, &["set", "k", "1"]), "OK");
+    agent.signal(Signal::CONT);
+    traced.check(&set.cluster, "agent_gave_up", "had served on without it", 0);
+
+    let primary = set.wait_well();
+    set.run(&["pause", "db"]).ok();
+    set.nodes[primary]
+        .redis
+        .as_ref()
+        .unwrap()
+        .signal(Signal::STOP);
+    eventually("the outage shows while it lasts", || {
+        let status = set.cluster.run(&["status"]);
+        let advice = set.cluster.run(&["advise"]).out;
+        ((status.out + &status.err).contains("a paused set does not fail over")
+            && advice.contains("hung; db/0000 had no leader for at least"))
+        .then_some(())
+    });
 }

@@ -23,6 +23,28 @@ const IDENTIFY: Command = Command::Identify {
     identity: ClusterIdentity(0x0123_4567_89ab_cdef_fedc_ba98_7654_3210),
 };
 
+const ENDINGS: [Cause; 16] = {
+    use Cause::*;
+    [
+        Elected,
+        Polled,
+        Ready,
+        Released,
+        Expired,
+        Closed,
+        Ordered,
+        WaitedOut,
+        Overdue,
+        Failed,
+        Aborted,
+        Rebalanced,
+        Withdrawn,
+        Deleted,
+        SessionRevoked,
+        Deposed,
+    ]
+};
+
 pub(crate) fn commands() -> Vec<Command> {
     vec![
         RAISE,
@@ -49,6 +71,7 @@ fn record_outage() -> Command {
             index: LogIndex(7),
             session: Some(session().id),
         },
+        is_over: true,
         cause: OutageCause::HandoverOverdue,
         detail: "why".into(),
         node: Some(node().name),
@@ -62,7 +85,17 @@ fn record_outage() -> Command {
         tenures: vec![(GroupName::new("logs/0000").unwrap(), FencingToken(6))],
         trace: TraceId(u128::MAX),
     };
-    Command::Audit(quorate_coord::AuditCommand::Outages(vec![outage]))
+    // Their positions are encoded. The state keeps only the first, since all have one id.
+    let causes = OutageCause::ALL.into_iter().cycle();
+    let all = ENDINGS
+        .into_iter()
+        .zip(causes)
+        .map(|(ending, cause)| Outage {
+            cause,
+            ending: Some(ending),
+            ..outage.clone()
+        });
+    Command::Audit(quorate_coord::AuditCommand::Outages(all.collect()))
 }
 
 fn import_znodes() -> Command {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::Vector;
 use quorate_record::{Change, Subject};
 use quorate_text::Message;
-use quorate_types::{Outage, OutageCause, OutageId};
+use quorate_types::{Outage, OutageCause};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
@@ -39,14 +39,13 @@ impl OutageList {
         self.0.iter()
     }
 
-    fn contains(&self, id: OutageId) -> bool {
-        self.iter().any(|outage| outage.id == id)
-    }
-
-    /// Adds an outage, unless another server has recorded it first.
+    /// Adds an outage, unless another server has recorded as much of it.
     pub(super) fn record(&mut self, cx: &mut Context<'_>, outage: &Outage) {
-        if self.contains(outage.id) {
-            return;
+        if let Some(place) = self.0.iter().position(|known| known.id == outage.id) {
+            if self.0[place].is_over || !outage.is_over {
+                return;
+            }
+            self.0.remove(place);
         }
         let mut outage = outage.clone();
         outage.tenures.truncate(Outage::TENURES_MAX);

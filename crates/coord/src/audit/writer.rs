@@ -12,15 +12,12 @@ use crate::audit::item::{ChangedKey, RecordedItem};
 use crate::audit::znodes;
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::{Context, Notes};
-use crate::event::{Event, TenureOf};
+use crate::event::Event;
 use crate::groups::GroupStore;
-use crate::groups::shard_facts::ShardFacts as _;
 use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::kv::{KvCaller, KvChange, KvStore};
 use crate::level::{Now, Rule};
-use crate::nodes::agents::AgentStore;
 use crate::reply::{Outcome, Rejection};
-use crate::shards::ShardStore;
 use crate::tree::TreeStore;
 
 /// About the most bytes of names in one item, so that it fits into a message.
@@ -48,8 +45,6 @@ pub(crate) struct AuditWriter<'a> {
     pub(crate) groups: &'a GroupStore,
     pub(crate) kv: &'a KvStore,
     pub(crate) tree: &'a TreeStore,
-    pub(crate) agents: &'a AgentStore,
-    pub(crate) shards: &'a ShardStore,
     /// The entry's index and term.
     pub(crate) applied: (LogIndex, Term),
     pub(crate) now: Now,
@@ -64,13 +59,6 @@ impl AuditWriter<'_> {
             was_on: self.record.is_on,
             ..Notes::default()
         }
-    }
-
-    /// Whether an agent holds this tenure for its database.
-    fn is_of_database(&self, tenure: &TenureOf) -> bool {
-        let group = self.groups.get(&tenure.key.group);
-        group.is_some_and(|group| self.shards.has_replica_set(group.id))
-            && (tenure.node.as_ref()).is_some_and(|node| self.agents.knows(node))
     }
 
     /// The tenures in force, as if they began here.
@@ -442,7 +430,8 @@ fn move_of(writer: &AuditWriter<'_>, event: &Event) -> Option<Move> {
         Phase::Vacant
             if (*from, *cause) == (Phase::Active, Cause::Released)
                 && writer.now.has(Rule::AuditDatabaseFailures)
-                && writer.is_of_database(tenure) =>
+                && (writer.groups.get(&tenure.key.group))
+                    .is_some_and(|group| group.spec.is_database()) =>
         {
             Moved::Ended {
                 cause: Cause::Failed,

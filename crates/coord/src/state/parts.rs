@@ -253,8 +253,6 @@ impl State {
             groups: &self.groups,
             kv: &self.kv,
             tree: &self.tree,
-            agents: self.operations.agents(),
-            shards: &self.shards,
             applied: (self.applied_index, self.applied_term),
         }
     }

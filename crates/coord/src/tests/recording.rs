@@ -173,6 +173,7 @@ fn an_outage_is_recorded_once_whichever_servers_send_it() {
             index: LogIndex(index),
             session: None,
         },
+        is_over: leaderless_ms > 4,
         cause: OutageCause::ServersDown,
         detail: "é".repeat(500),
         node: None,
@@ -192,7 +193,11 @@ fn an_outage_is_recorded_once_whichever_servers_send_it() {
     let level = crate::Rule::Outages.level();
     world.apply(Command::RaiseFeatureLevel { level }).unwrap();
     let revision = world.state.revision();
-    world.apply(record(vec![outage(1, 5)])).unwrap();
+    for leaderless_ms in [3, 4, 5, 4] {
+        world.apply(record(vec![outage(1, leaderless_ms)])).unwrap();
+        let first = world.state.record().outages().iter().next().unwrap();
+        assert_eq!(first.leaderless_ms, if first.is_over { 5 } else { 3 });
+    }
     world
         .apply(record(vec![outage(1, 6), outage(2, 7)]))
         .unwrap();

@@ -39,7 +39,7 @@ export const outageTable = (all, empty = "None is recorded.") =>
     Lasted: (it) => h("time", {}, duration(it.length_ms), it.is_ongoing && " so far"),
     "What happened": (it) => it.what,
     Affected: affected,
-    Trace: (it) => link(it.trace.slice(0, 8), "audit", { q: it.trace }),
+    Trace: (it) => /[^0]/.test(it.trace) && link(it.trace.slice(0, 8), "audit", { q: it.trace }),
   });
 
 /** @param {Happening[]} all */

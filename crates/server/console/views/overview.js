@@ -97,7 +97,9 @@ function workTiles(it) {
 /** @param {Overview} it @param {Tile[]} tiles */
 function verdict(it, tiles) {
   const wrong = tiles.filter((tile) => tile.tone === "bad" || tile.tone === "warn");
+  const down = it.servers.filter((server) => !server.is_up);
   const lines = [
+    ...down.map((server) => `Server ${server.name} is down.`),
     wrong.map((tile) => `${tile.title}: ${tile.value}`).join(" · "),
     it.shards_stuck > 0 && `Stuck shard moves: ${it.shards_stuck}`,
     ...it.mode_reasons,

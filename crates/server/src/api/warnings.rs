@@ -13,6 +13,8 @@ use crate::publish::Version;
 use crate::upkeep;
 use crate::witness::too_far_behind;
 
+/// `quorate redis pause` puts this among the preferred labels of a set's group.
+const PAUSED_LABEL: &str = "quorate/paused";
 /// How long damage on the disk is named, even if it was repaired.
 const DAMAGE_SHOWN: Duration = Duration::from_hours(24);
 /// How long a full port is named after a connection last found it so.
@@ -108,6 +110,27 @@ pub(crate) fn for_console(api: &super::ApiState, status: &Status) -> Vec<Warning
     warnings
 }
 
+pub(super) fn is_paused(group: &Group) -> bool {
+    group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
+}
+
+/// Such a group still has its leader, so nothing else would show it. Every role may read a status,
+/// so this names no group.
+fn of_stalled_databases(api: &super::ApiState, state: &State) -> Option<Warning> {
+    let stalled = api.history.stalled_databases(state);
+    let mut groups =
+        (stalled.iter().flat_map(|it| &it.tenures)).filter_map(|it| state.group(&it.0));
+    let way_out = match groups.any(is_paused) {
+        true => "a paused set does not fail over; see `quorate redis list`",
+        false => "see `quorate redis list`",
+    };
+    let message = format!(
+        "the primary is down, and not replaced, in {} of the databases: {way_out}",
+        stalled.len()
+    );
+    (!stalled.is_empty()).then(|| Warning::new("primary_down", message))
+}
+
 pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
     version.state.alarms().map(|(kind, member)| {
         let name = crate::etcd::alarm_name(kind);
@@ -126,6 +149,7 @@ pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> V
     let mut warnings = of_server(api, status);
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
+        warnings.extend(of_stalled_databases(api, &version.state));
         warnings.extend(of_alarms(version));
         warnings.extend(of_restore(version));
         warnings.extend(of_recoveries(version, |_| true));

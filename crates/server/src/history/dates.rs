@@ -17,13 +17,13 @@ const STEP_MS_MIN: u64 = 500;
 pub(crate) struct Dates(VecDeque<(ClusterTime, u64)>);
 
 impl Dates {
-    pub(super) fn note(&mut self, at: ClusterTime, unix_ms: u64) {
-        if self
-            .unix_ms(at)
-            .is_none_or(|it| it.abs_diff(unix_ms) >= STEP_MS_MIN)
-        {
+    /// Returns whether this is a step.
+    pub(super) fn note(&mut self, at: ClusterTime, unix_ms: u64) -> bool {
+        let is_step = (self.unix_ms(at)).is_none_or(|it| it.abs_diff(unix_ms) >= STEP_MS_MIN);
+        if is_step {
             push_bounded(&mut self.0, (at, unix_ms), STEPS_MAX);
         }
+        is_step
     }
 
     pub(super) fn unix_ms(&self, at: ClusterTime) -> Option<u64> {

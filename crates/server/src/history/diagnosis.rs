@@ -1,10 +1,14 @@
 //! Tells from a server's evidence why a node lost its tenures, and when it stopped serving
 //! (docs/internals/outages.md#causes). Times are Unix milliseconds.
 
-use quorate_types::{Cause, NodeHealth, OutageCause};
+use quorate_types::{Cause, FencingToken, NodeHealth, OutageCause};
 
 /// Evidence this much older than the end of a tenure still explains it.
 const RECENT_MS: u64 = 2_000;
+/// Errors this soon before the end of a database's process were part of its crash.
+const CRASH_MS: u64 = 1_000;
+/// How late the servers may be with an expiry after their return.
+const GRACE_MS: u64 = 500;
 
 /// How a node lost its tenures, as all servers see it in the log.
 #[derive(Clone, Copy, Debug)]
@@ -34,14 +38,20 @@ pub(super) struct Trouble {
     pub(super) detail: String,
     pub(super) reported_ms: u64,
     pub(super) until_ms: Option<u64>,
+    /// The token under which the node led when it began.
+    pub(super) token: Option<FencingToken>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     pub(super) silence: Option<Silence>,
     pub(super) trouble: Option<Trouble>,
-    /// Whether the servers had no quorum until just before.
+    /// Whether this server had no quorum until just before.
     pub(super) follows_servers_outage: bool,
+    /// The beginning and the end of the last outage of the servers.
+    pub(super) servers_outage: Option<[u64; 2]>,
+    /// When the last leading server that was lost fell silent.
+    pub(super) leader_lost_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,12 +80,15 @@ impl Trouble {
             detail: detail.to_owned(),
             reported_ms: at_ms,
             until_ms: None,
+            token: None,
         })
     }
 
-    /// A crash first shows as errors. A database that hung has hung, even if it is killed for that.
+    /// A crash first shows as errors, for a moment. Otherwise the first report names the cause.
     pub(super) fn update(&mut self, later: Self) {
-        if self.cause != OutageCause::DatabaseHung && later.cause != OutageCause::DatabaseHung {
+        if (self.cause, later.cause) == (OutageCause::DatabaseFailing, OutageCause::DatabaseCrashed)
+            && later.reported_ms < self.reported_ms + CRASH_MS
+        {
             (self.cause, self.detail) = (later.cause, later.detail);
         }
     }
@@ -104,24 +117,46 @@ fn outage(cause: OutageCause, began_ms: u64) -> Diagnosis {
 }
 
 impl Loss {
+    /// The beginning of an outage of the servers, if a TTL after it has brought this expiry.
+    fn servers_down_since(&self, evidence: &Evidence) -> Option<u64> {
+        let [began_ms, end_ms] = evidence.servers_outage?;
+        let is_recent = end_ms + self.ttl_ms + self.ttl_ms / 50 + GRACE_MS >= self.at_ms;
+        (self.ending == Cause::Expired && is_recent).then_some(began_ms)
+    }
+
     /// The evidence of a stream, unless the session has gone on through another server since.
-    pub(super) fn relevant(&self, silence: Option<Silence>) -> Option<Silence> {
-        silence.filter(|silence| match *silence {
-            Silence::Closed { at_ms } => {
-                self.ending == Cause::Expired && at_ms + 2 * self.ttl_ms >= self.at_ms
+    pub(super) fn relevant(&self, evidence: &Evidence) -> Option<Silence> {
+        let earliest_ms = self.earliest_ms(evidence);
+        let has_expired = self.ending == Cause::Expired;
+        evidence.silence.filter(|silence| match *silence {
+            Silence::Closed { at_ms } => has_expired && at_ms >= earliest_ms,
+            Silence::Open {
+                kept_at_ms,
+                until_ms,
+            } => {
+                let is_long = until_ms.saturating_sub(kept_at_ms) >= self.ttl_ms / 4 * 3;
+                until_ms + RECENT_MS >= self.at_ms && (has_expired || is_long)
             }
-            Silence::Open { until_ms, .. } => until_ms + RECENT_MS >= self.at_ms,
         })
     }
 
-    pub(super) fn diagnose(&self, evidence: Evidence) -> Diagnosis {
-        let trouble = (evidence.trouble).filter(|trouble| {
+    /// Since when the node can have been gone without losing its session.
+    fn earliest_ms(&self, evidence: &Evidence) -> u64 {
+        let noticed_ms = self.servers_down_since(evidence).unwrap_or(self.at_ms);
+        noticed_ms.saturating_sub(2 * self.ttl_ms)
+    }
+
+    pub(super) fn diagnose(&self, evidence: &Evidence) -> Diagnosis {
+        let trouble = (evidence.trouble.clone()).filter(|trouble| {
             (trouble.until_ms).is_none_or(|until_ms| until_ms + RECENT_MS >= self.at_ms)
         });
-        let silence = self.relevant(evidence.silence);
         match (self.ending, trouble) {
-            (Cause::Expired, _) => self.of_silence(silence),
+            (Cause::Expired, _) => self.of_silence(evidence),
             (Cause::Ordered | Cause::SessionRevoked, _) => outage(OutageCause::Forced, self.at_ms),
+            // Agents report a primary after a TTL without its writes.
+            (Cause::Deposed, _) if self.is_database => {
+                outage(OutageCause::Deposed, self.at_ms.saturating_sub(self.ttl_ms))
+            }
             (Cause::Deposed, _) => outage(OutageCause::Deposed, self.at_ms),
             (Cause::Overdue, _) => outage(OutageCause::HandoverOverdue, self.at_ms),
             (Cause::Released | Cause::Closed, _) if self.was_draining => Diagnosis::Handover,
@@ -130,22 +165,31 @@ impl Loss {
             _ if self.is_database => outage(OutageCause::AgentGaveUp, self.at_ms),
             _ if evidence.follows_servers_outage => Diagnosis::Aftermath,
             // `contend` gives a tenure up that a pause has nearly cost it.
-            _ if silence.is_some() => self.of_silence(silence),
+            _ if self.relevant(evidence).is_some() => self.of_silence(evidence),
             _ => Diagnosis::Handover,
         }
     }
 
-    fn of_silence(&self, silence: Option<Silence>) -> Diagnosis {
-        let kept_at_ms = match silence {
-            Some(Silence::Closed { at_ms }) => return outage(OutageCause::NodeCrashed, at_ms),
-            Some(Silence::Open { kept_at_ms, .. }) => kept_at_ms,
+    fn of_silence(&self, evidence: &Evidence) -> Diagnosis {
+        let began_ms = match (self.relevant(evidence), self.servers_down_since(evidence)) {
+            (Some(Silence::Closed { at_ms }), _) => return outage(OutageCause::NodeCrashed, at_ms),
+            (Some(Silence::Open { kept_at_ms, .. }), _) => stopped_after(kept_at_ms, self.ttl_ms),
+            // It has not come back with the servers, as after a power cut.
+            (None, Some(began_ms)) => began_ms,
             // Its server is gone too, so only the expiry dates its last keep-alive.
-            None => self.at_ms.saturating_sub(self.ttl_ms),
+            (None, None) => {
+                let by_ttl = stopped_after(self.at_ms.saturating_sub(self.ttl_ms), self.ttl_ms);
+                // If that server led, its successor began to count the TTL anew.
+                let with_leader = evidence
+                    .leader_lost_ms
+                    .filter(|at_ms| at_ms + self.ttl_ms + RECENT_MS >= self.at_ms);
+                by_ttl.min(with_leader.unwrap_or(u64::MAX))
+            }
         };
-        // Any earlier time belongs to an outage of the servers.
-        let earliest_ms = self.at_ms.saturating_sub(2 * self.ttl_ms);
-        let began_ms = stopped_after(kept_at_ms, self.ttl_ms).max(earliest_ms);
-        outage(OutageCause::NodeSilent, began_ms)
+        outage(
+            OutageCause::NodeSilent,
+            began_ms.max(self.earliest_ms(evidence)),
+        )
     }
 
     fn of_trouble(&self, trouble: Trouble) -> Diagnosis {
@@ -182,7 +226,7 @@ mod tests {
 
     /// The cause, and for how long the node had not served.
     fn found(loss: Loss, evidence: Evidence) -> Option<(OutageCause, u64)> {
-        match loss.diagnose(evidence) {
+        match loss.diagnose(&evidence) {
             Diagnosis::Outage {
                 cause, began_ms, ..
             } => Some((cause, AT_MS - began_ms)),
@@ -218,9 +262,36 @@ mod tests {
     }
 
     #[test]
+    fn a_node_that_does_not_return_with_the_servers_has_been_gone_since_their_outage() {
+        let after = |ago_ms: u64| Evidence {
+            servers_outage: Some([AT_MS - ago_ms - 9_000, AT_MS - ago_ms]),
+            ..Evidence::default()
+        };
+        let expired = |evidence| found(loss(Cause::Expired), evidence);
+        assert_eq!(expired(after(3_000)), Some((NodeSilent, 12_000)));
+        assert_eq!(expired(after(5_000)), Some((NodeSilent, 2_400)));
+    }
+
+    #[test]
+    fn a_node_that_is_lost_with_the_leading_server_has_been_gone_as_long() {
+        let lost = |ago_ms| Evidence {
+            leader_lost_ms: Some(AT_MS - ago_ms),
+            ..Evidence::default()
+        };
+        let expired = |evidence| found(loss(Cause::Expired), evidence);
+        assert_eq!(expired(lost(3_500)), Some((NodeSilent, 3_500)));
+        assert_eq!(expired(lost(60_000)), Some((NodeSilent, 2_400)));
+    }
+
+    #[test]
     fn a_release_is_a_handover_unless_something_explains_it() {
         let released = loss(Cause::Released);
-        assert_eq!(released.diagnose(Evidence::default()), Diagnosis::Handover);
+        assert_eq!(released.diagnose(&Evidence::default()), Diagnosis::Handover);
+        let orderly_end = seen(Silence::Open {
+            kept_at_ms: AT_MS - 900,
+            until_ms: AT_MS,
+        });
+        assert_eq!(found(loss(Cause::Closed), orderly_end), None);
         let pause = seen(Silence::Open {
             kept_at_ms: AT_MS - 2_900,
             until_ms: AT_MS,
@@ -230,7 +301,7 @@ mod tests {
             follows_servers_outage: true,
             ..pause
         };
-        assert_eq!(released.diagnose(after_outage), Diagnosis::Aftermath);
+        assert_eq!(released.diagnose(&after_outage), Diagnosis::Aftermath);
     }
 
     #[test]

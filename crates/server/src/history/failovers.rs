@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use foldhash::HashMap;
 use opentelemetry::KeyValue;
-use quorate_coord::{Event, State, TenureOf};
+use quorate_coord::{Event, Rule, State, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
     Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, Phase, SessionId,
@@ -30,6 +31,10 @@ const GAPS_MAX: usize = 200_000;
 const EVIDENCE_MS: u64 = 1_000;
 /// A group without any contender is given up after this time.
 const ABANDONED_MS: u64 = 600_000;
+/// A planned change of leader is an outage if it takes longer than this, and than the TTL.
+const HANDOVER_MS_MIN: u64 = 2_000;
+/// An outage that lasts gets a first record after this time, so that all servers know its cause.
+const FIRST_RECORD_MS: u64 = 2_000;
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -49,6 +54,9 @@ struct Failover {
     /// The groups whose gaps are closed, with their times since the loss.
     closed: Failovers,
     diagnosis: Option<(Diagnosis, Knowledge)>,
+    has_first_record: bool,
+    /// Whether its database has gone on without its agent. Then `loss.at_ms` follows the clock.
+    has_served_on: bool,
 }
 
 /// A group without a leader.
@@ -63,7 +71,7 @@ pub(super) struct Tracker {
     sessions: NodeSessions,
     open: BTreeMap<OutageId, Failover>,
     gaps: HashMap<GroupName, Gap>,
-    /// Whether a failover may be waiting for its diagnosis.
+    /// Whether a failover may be waiting for its diagnosis, or for a record.
     has_new: bool,
 }
 
@@ -85,30 +93,29 @@ impl Failover {
 
     /// The outage up to a moment, unless this is none.
     fn outage(&self, id: OutageId, diagnosis: &Diagnosis, now_ms: u64) -> Option<Outage> {
-        let Diagnosis::Outage {
-            cause,
-            began_ms,
-            detail,
-        } = diagnosis
-        else {
-            return None;
-        };
-        // If a dead node was elected, the time before that belongs to the last failover.
-        let began_ms = (*began_ms).max(self.led_since_ms).min(self.loss.at_ms);
-        let (before_ms, mut all) = (self.loss.at_ms - began_ms, self.closed);
+        let mut all = self.closed;
         all.add(Failovers::of(
             self.open,
             now_ms.saturating_sub(self.loss.at_ms),
         ));
-        let is_agent_lost = self.loss.is_database && *cause == OutageCause::NodeCrashed;
+        let is_slow = all.leaderless_ms_max > self.loss.ttl_ms.max(HANDOVER_MS_MIN);
+        let (cause, began_ms, detail) = match diagnosis {
+            Diagnosis::Outage {
+                cause,
+                began_ms,
+                detail,
+            } => (*cause, *began_ms, detail.as_str()),
+            _ if is_slow => (OutageCause::NoSuccessor, self.loss.at_ms, ""),
+            Diagnosis::Handover | Diagnosis::Aftermath => return None,
+        };
+        // If a dead node was elected, the time before that belongs to the last failover.
+        let began_ms = began_ms.max(self.led_since_ms).min(self.loss.at_ms);
+        let before_ms = self.loss.at_ms - began_ms;
         Some(Outage {
             id,
-            cause: *cause,
-            detail: match is_agent_lost {
-                true => "only its agent is known to have ended; its database may have served on",
-                false => detail,
-            }
-            .to_owned(),
+            is_over: self.open == 0,
+            cause,
+            detail: detail.to_owned(),
             node: self.node.clone(),
             ending: Some(self.loss.ending),
             began_ms: WallTime(began_ms),
@@ -127,18 +134,24 @@ impl Failover {
         let silence = id
             .session
             .and_then(|id| lock(&history.silences).get(&id).copied());
-        let evidence = Evidence {
-            silence,
-            trouble: (self.node.as_ref()).and_then(|it| lock(&history.troubles).get(it).cloned()),
-            follows_servers_outage: lock(&history.gaps).ended_near(self.loss.at_ms).is_some(),
+        let trouble = (self.node.as_ref()).and_then(|it| lock(&history.troubles).get(it).cloned());
+        let evidence = {
+            let gaps = lock(&history.gaps);
+            Evidence {
+                silence,
+                trouble,
+                follows_servers_outage: gaps.ended_near(self.loss.at_ms).is_some(),
+                servers_outage: gaps.last_outage,
+                leader_lost_ms: gaps.leader_lost_ms,
+            }
         };
-        let knowledge = match self.loss.relevant(silence) {
-            Some(Silence::Open { .. }) => Knowledge::OpenStream,
+        let knowledge = match self.loss.relevant(&evidence) {
+            Some(Silence::Open { .. }) => Knowledge::FirstHand,
             Some(Silence::Closed { .. }) => Knowledge::ClosedStream,
             None if leads(api) => Knowledge::Leader,
             None => Knowledge::Follower,
         };
-        let diagnosis = self.loss.diagnose(evidence);
+        let diagnosis = self.loss.diagnose(&evidence);
         if let Some((session, outage)) = id.session.zip(self.outage(id, &diagnosis, 0)) {
             super::sessions::note_unhealthy_release(api, session, &self.loss, &outage);
             if self.loss.ending == Cause::Expired && leads(api) {
@@ -148,6 +161,81 @@ impl Failover {
             }
         }
         self.diagnosis = Some((diagnosis, knowledge));
+    }
+
+    /// Healthy replicas answer no poll while they follow a primary that serves without its agent.
+    fn serves_on(&self, state: &State) -> bool {
+        let group = (self.tenures.first()).and_then(|(name, _)| state.group(name));
+        let poll = group.filter(|group| group.phase == Phase::Polling);
+        let is_healthy = |id: &SessionId| {
+            let node = state.session(*id).and_then(|session| session.node.as_ref());
+            node.is_some_and(|node| state.nodes().outage_of(node).is_none())
+        };
+        (self.loss.is_database && self.loss.ending == Cause::Expired)
+            && poll
+                .and_then(|group| group.tenure.as_ref())
+                .is_some_and(|poll| {
+                    poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)
+                })
+    }
+
+    /// Dates the outage of a database from the end of its service, not from that of its agent.
+    fn follow_database(&mut self, state: &State, now_ms: u64) {
+        let serves_on = self.open > 0 && self.serves_on(state);
+        if serves_on {
+            (self.has_served_on, self.loss.at_ms) = (true, now_ms);
+        }
+        let node = self.node.as_ref().and_then(|name| state.node(name));
+        if let Some((
+            Diagnosis::Outage {
+                cause,
+                began_ms,
+                detail,
+            },
+            _,
+        )) = &mut self.diagnosis
+            && self.has_served_on
+        {
+            *began_ms = self.loss.at_ms;
+            if serves_on || node.is_some_and(|node| node.session.is_some()) {
+                *cause = OutageCause::AgentGaveUp;
+                "the database had served on without it".clone_into(detail);
+            } else {
+                // The replicas have waited for a TTL after its last write.
+                (*cause, *began_ms) = (
+                    OutageCause::NodeSilent,
+                    began_ms.saturating_sub(self.loss.ttl_ms),
+                );
+                detail.clear();
+            }
+        }
+    }
+
+    /// Passes on a first record of a diagnosed outage that goes on, once it is due.
+    fn share(&mut self, api: &ApiState, id: OutageId, now_ms: u64) {
+        let Some((diagnosis, knowledge)) = &self.diagnosis else {
+            return;
+        };
+        let is_due = self.open > 0 && self.loss.at_ms + FIRST_RECORD_MS <= now_ms;
+        if is_due && let Some(outage) = self.outage(id, diagnosis, now_ms) {
+            self.has_first_record = true;
+            if api.publisher.version().state.has(Rule::Outages) {
+                api.history
+                    .enqueue(id, Measured::Outage(outage.into()), *knowledge);
+            }
+        }
+    }
+
+    /// Takes over what the server that knew most has found.
+    fn adopt(&mut self, first: &Outage) {
+        if let Some((diagnosis, _)) = &mut self.diagnosis {
+            *diagnosis = Diagnosis::Outage {
+                cause: first.cause,
+                began_ms: first.began_ms.0,
+                detail: first.detail.clone(),
+            };
+            self.has_first_record = true;
+        }
     }
 
     fn into_handover(self) -> Handover {
@@ -174,8 +262,7 @@ impl Failover {
             ),
         };
         if !outages::is_recorded(&api.publisher.version().state, id) {
-            lock(&api.history.queue).push(id, measured, knowledge);
-            api.history.queued.notify_one();
+            api.history.enqueue(id, measured, knowledge);
         }
     }
 }
@@ -191,13 +278,16 @@ impl Tracker {
         let so_far = |(id, failover): (&OutageId, &Failover)| {
             failover.outage(*id, &failover.diagnosis.as_ref()?.0, now_ms)
         };
-        self.open.iter().filter_map(so_far).collect()
+        let stopped = (self.open.iter()).filter(|it| !it.1.has_served_on || it.1.has_first_record);
+        stopped.filter_map(so_far).collect()
     }
 
     fn on_entry(&mut self, at: &Moment<'_>) {
         let events = &at.entry.events;
         if (events.iter()).any(|event| matches!(event, Event::Transition { .. })) {
-            (lock(&at.api.history.events).dates).note(at.entry.cluster_time, at.now_ms);
+            let history = &at.api.history;
+            let is_step = (lock(&history.events).dates).note(at.entry.cluster_time, at.now_ms);
+            history.has_news.fetch_or(is_step, Ordering::Relaxed);
         }
         let mut ended = Vec::new();
         for event in events {
@@ -211,14 +301,24 @@ impl Tracker {
                 } => match (from.is_believed(), to.is_believed()) {
                     (true, true) => {}
                     (true, false) => self.open_gap(at, *from, *cause, tenure),
-                    (false, _) => self.advance_gap(at, [*from, *to], tenure),
+                    (false, _) => {
+                        if (*from, *cause) == (Phase::Revoking, Cause::Expired) {
+                            self.note_expiry(tenure);
+                        }
+                        self.advance_gap(at, [*from, *to], tenure);
+                    }
                 },
                 Event::GroupDeleted { group } => self.close_gap(at.now_ms, &group.name),
                 Event::SessionEnded { session, cause } => ended.push((session.id, *cause)),
                 Event::NodeChanged { node } => self.sessions.on_node_changed(at, node),
-                Event::OutageRecorded(outage) => outages::on_recorded(at.api, outage),
+                Event::OutageRecorded(outage) => {
+                    if let Some(failover) = self.open.get_mut(&outage.id) {
+                        failover.adopt(outage);
+                    }
+                    outages::on_recorded(at.api, outage);
+                }
                 Event::QuorumRegained { after_ms } => {
-                    quorum_gaps::on_announcement(at.api, *after_ms);
+                    quorum_gaps::on_announcement(at.api, at.entry.index, *after_ms);
                 }
                 _ => {}
             }
@@ -239,18 +339,12 @@ impl Tracker {
         let mut past = group.iter().flat_map(|group| group.history.iter());
         let past = past.find(|past| past.number == tenure.key.number);
         let is_sick = cause == Cause::Released && past.is_some_and(|it| it.cause == Cause::Failed);
-        let has_agent = (tenure.node.as_ref()).is_some_and(|node| at.state.agents().knows(node));
         Loss {
             at_ms: at.now_ms,
             ending: if is_sick { Cause::Failed } else { cause },
             was_draining: from == Phase::Draining,
             ttl_ms: tenure.holder.map_or(0, |id| self.sessions.ttl_ms(id)),
-            is_database: has_agent
-                && at
-                    .state
-                    .shard_reader()
-                    .membership(&tenure.key.group)
-                    .is_some(),
+            is_database: group.is_some_and(|group| group.spec.is_database()),
         }
     }
 
@@ -281,13 +375,17 @@ impl Tracker {
                 abandoned: 0,
                 closed: Failovers::default(),
                 diagnosis: None,
+                has_first_record: false,
+                has_served_on: false,
             };
             self.open.insert(id, failover);
             self.has_new = true;
         }
         let failover = self.open.get_mut(&id).expect("it was just added");
         let led_at = tenure.activated_at.unwrap_or(tenure.granted_at);
-        let led_since_ms = (at.now_ms).saturating_sub(at.entry.cluster_time.ms_since(led_at));
+        // Unlike a difference of cluster times, this includes outages of the servers.
+        let led_since_ms = lock(&at.api.history.events).dates.unix_ms(led_at);
+        let led_since_ms = led_since_ms.unwrap_or(at.now_ms);
         failover.led_since_ms = failover.led_since_ms.min(led_since_ms);
         failover.open += 1;
         let is_named = failover.tenures.len() < Outage::TENURES_MAX;
@@ -299,6 +397,17 @@ impl Tracker {
             phase_began_ms: (is_named && at.api.calls.traces.is_on()).then_some(at.now_ms),
         };
         self.gaps.insert(name.clone(), gap);
+    }
+
+    /// Others may report a dead leader before its session expires. Its death is the cause then.
+    fn note_expiry(&mut self, tenure: &TenureOf) {
+        let gap = self.gaps.get(&tenure.key.group);
+        if let Some(failover) = gap.and_then(|gap| self.open.get_mut(&gap.failover))
+            && matches!(failover.loss.ending, Cause::Deposed | Cause::Failed)
+            && !failover.has_first_record
+        {
+            (failover.loss.ending, failover.diagnosis) = (Cause::Expired, None);
+        }
     }
 
     fn advance_gap(&mut self, at: &Moment<'_>, [from, to]: [Phase; 2], tenure: &TenureOf) {
@@ -339,14 +448,19 @@ impl Tracker {
 
     /// Diagnoses the failovers whose evidence has had its time, and passes on those that are over.
     fn advance(&mut self, api: &ApiState) {
-        let now_ms = clock::wall().0;
+        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
         self.has_new = false;
-        for (id, failover) in self.open.iter_mut().filter(|it| it.1.diagnosis.is_none()) {
+        for (id, failover) in self.open.iter_mut().filter(|it| !it.1.has_first_record) {
             // Also after a step of the clock.
-            match failover.loss.at_ms.abs_diff(now_ms) >= EVIDENCE_MS {
-                true => failover.diagnose(api, *id),
-                false => self.has_new = true,
+            let has_waited = failover.loss.at_ms.abs_diff(now_ms) >= EVIDENCE_MS;
+            if failover.diagnosis.is_none() && has_waited {
+                failover.diagnose(api, *id);
             }
+            if failover.diagnosis.is_some() {
+                failover.follow_database(&version.state, now_ms);
+            }
+            failover.share(api, *id, now_ms);
+            self.has_new |= !failover.has_first_record;
         }
         let over = (self.open).extract_if(.., |_, it| it.open == 0 && it.diagnosis.is_some());
         over.for_each(|(id, failover)| failover.finish(api, id));

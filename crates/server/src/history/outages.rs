@@ -1,8 +1,9 @@
 //! Has one server record each outage through the log, and counts, logs and traces what was recorded
 //! (docs/internals/outages.md#one-record).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use opentelemetry::KeyValue;
@@ -26,8 +27,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How much a server knows about an outage. The one that knows most records it first.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Knowledge {
-    /// The node's stream to it was open to the end.
-    OpenStream,
+    /// The node's stream to it was open to the end, or it has announced an outage of the servers.
+    FirstHand,
     /// The node's stream to it had closed. The node may have gone on through another server.
     ClosedStream,
     /// It knows the log, and leads.
@@ -39,7 +40,7 @@ pub(super) enum Knowledge {
 impl Knowledge {
     fn delay(self) -> Duration {
         Duration::from_millis(match self {
-            Self::OpenStream => 0,
+            Self::FirstHand => 0,
             Self::ClosedStream => 400,
             Self::Leader => 1_000,
             Self::Follower => 4_000,
@@ -70,16 +71,18 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn push(&mut self, id: OutageId, measured: Measured, knowledge: Knowledge) {
-        if self.waiting.len() < QUEUED_MAX {
-            let due = Instant::now() + knowledge.delay();
-            self.waiting.insert(id, (due, measured));
+    /// Removes what a record has made needless. A first record leaves a last one waiting.
+    fn remove(&mut self, id: OutageId, is_over: bool) {
+        let is_first =
+            |measured: &Measured| matches!(measured, Measured::Outage(it) if !it.is_over);
+        if is_over
+            || self
+                .waiting
+                .get(&id)
+                .is_some_and(|(_, measured)| is_first(measured))
+        {
+            self.waiting.remove(&id);
         }
-    }
-
-    pub(super) fn push_now(&mut self, outage: Outage) {
-        let id = outage.id;
-        self.push(id, Measured::Outage(outage.into()), Knowledge::OpenStream);
     }
 
     /// Removes the handovers that are due, and copies some of the outages.
@@ -124,7 +127,11 @@ pub(super) fn time_of(unix_ms: u64) -> SystemTime {
 
 /// Counts an outage that some server has recorded.
 pub(super) fn on_recorded(api: &ApiState, outage: &Outage) {
-    lock(&api.history.queue).waiting.remove(&outage.id);
+    lock(&api.history.queue).remove(outage.id, outage.is_over);
+    if !outage.is_over {
+        return;
+    }
+    api.history.has_news.store(true, Ordering::Relaxed);
     let length = Duration::from_millis(outage.length_ms());
     let ended_ms = (outage.began_ms.0).saturating_add(outage.length_ms());
     lock(&api.history.events)
@@ -172,6 +179,7 @@ pub(super) fn on_handover(api: &ApiState, handover: Handover) {
         groups,
     } = handover;
     let end_ms = began_ms + groups.leaderless_ms_max;
+    api.history.has_news.store(true, Ordering::Relaxed);
     lock(&api.history.events)
         .hour_of(end_ms)
         .handovers
@@ -189,78 +197,110 @@ pub(super) fn on_handover(api: &ApiState, handover: Handover) {
     }
 }
 
-/// A node's trouble is over. If its database has kept its tenure throughout, as during a slow
-/// command, no failover shows the outage.
-pub(super) fn on_recovery(api: &ApiState, state: &State, node: &NodeName, trouble: Trouble) {
-    let session = (state.node(node)).and_then(|node| state.session(node.session?));
-    let Some(session) = session.filter(|_| leads(api)) else {
-        return;
-    };
-    let (began_ms, now_ms) = (trouble.began_ms(session.ttl_ms), clock::wall().0);
-    let length_ms = now_ms.saturating_sub(began_ms);
-    let led = state.groups().held_by(session.key.id).find_map(|group| {
-        let tenure = group.tenure.as_ref()?;
-        let age_ms = state.cluster_time().ms_since(tenure.activated_at?);
-        (age_ms > length_ms).then(|| (group.key.name.clone(), tenure.token))
-    });
+/// The outage of a database that has kept its tenure throughout its trouble, as during a slow
+/// command or a pause. No failover shows it.
+fn without_failover(state: &State, node: &NodeName, trouble: &Trouble) -> Option<Outage> {
+    let session = state.session(state.node(node)?.session?)?;
+    let began_ms = trouble.began_ms(session.ttl_ms);
+    let length_ms = (trouble.until_ms.unwrap_or(clock::wall().0)).saturating_sub(began_ms);
+    let mut held = state.groups().held_by(session.key.id);
+    let group = held.find(|group| group.phase.is_believed())?;
+    let tenure = group
+        .tenure
+        .as_ref()
+        .filter(|tenure| trouble.token == Some(tenure.token))?;
     // A single failed question to the database stops no client.
     let has_stopped = trouble.cause != OutageCause::NodeUnhealthy && length_ms >= session.ttl_ms;
-    if let Some(tenure) = led.filter(|_| has_stopped) {
-        let index = state.applied().0;
-        lock(&api.history.queue).push_now(Outage {
-            id: OutageId {
-                index,
-                session: Some(session.key.id),
-            },
-            cause: trouble.cause,
-            detail: trouble.detail,
-            node: Some(node.clone()),
-            ending: None,
-            began_ms: WallTime(began_ms),
-            servers_down_ms: 0,
-            groups: 1,
-            groups_unled: 0,
-            leaderless_ms: length_ms,
-            leaderless_ms_max: length_ms,
-            tenures: vec![tenure],
-            trace: made_up_trace(api, index),
-        });
-        api.history.queued.notify_one();
+    has_stopped.then(|| Outage {
+        // All servers agree on it while the trouble lasts.
+        id: OutageId {
+            index: LogIndex(tenure.token.0),
+            session: Some(session.key.id),
+        },
+        is_over: trouble.until_ms.is_some(),
+        cause: trouble.cause,
+        detail: trouble.detail.clone(),
+        node: Some(node.clone()),
+        ending: None,
+        began_ms: WallTime(began_ms),
+        servers_down_ms: 0,
+        groups: 1,
+        groups_unled: u64::from(trouble.until_ms.is_none()),
+        leaderless_ms: length_ms,
+        leaderless_ms_max: length_ms,
+        tenures: vec![(group.key.name.clone(), tenure.token)],
+        trace: TraceId::default(),
+    })
+}
+
+/// A node's trouble is over.
+pub(super) fn on_recovery(api: &ApiState, state: &State, node: &NodeName, trouble: &Trouble) {
+    if let Some(mut outage) = without_failover(state, node, trouble).filter(|_| leads(api)) {
+        // One tenure can have several.
+        outage.id.index = state.applied().0;
+        outage.trace = made_up_trace(api, outage.id.index);
+        (api.history).enqueue(
+            outage.id,
+            Measured::Outage(outage.into()),
+            Knowledge::FirstHand,
+        );
     }
 }
 
 impl History {
-    /// The recorded outages, the oldest first.
-    pub(crate) fn recorded_outages(&self, state: &State) -> Vec<Arc<Outage>> {
+    pub(super) fn enqueue(&self, id: OutageId, measured: Measured, knowledge: Knowledge) {
+        let waiting = &mut lock(&self.queue).waiting;
+        if waiting.len() < QUEUED_MAX {
+            waiting.insert(id, (Instant::now() + knowledge.delay(), measured));
+            self.queued.notify_one();
+        }
+    }
+
+    /// The recorded outages, without those of which this server has newer measurements.
+    pub(crate) fn recorded_outages(&self, state: &State, newer: &[Outage]) -> Vec<Arc<Outage>> {
         let mut all = Vec::from(lock(&self.queue).unrecorded.clone());
         all.extend(state.record().outages().iter().cloned());
+        let newer = BTreeSet::from_iter(newer.iter().map(|outage| outage.id));
+        all.retain(|outage| !newer.contains(&outage.id));
         all
+    }
+
+    /// The outages that go on in databases which keep their tenure.
+    pub(crate) fn stalled_databases(&self, state: &State) -> Vec<Outage> {
+        let troubles = lock(&self.troubles);
+        let current = troubles
+            .iter()
+            .filter(|(_, trouble)| trouble.until_ms.is_none());
+        (current.filter_map(|(node, trouble)| without_failover(state, node, trouble))).collect()
     }
 
     /// The outages that go on, or wait to be recorded, as this server has measured them so far.
     pub(crate) fn unfinished_outages(&self, state: &State) -> Vec<Outage> {
         let mut all = lock(&self.tracker).unfinished();
+        all.extend(self.stalled_databases(state));
         let queue = lock(&self.queue);
         all.extend(
             queue
                 .waiting
                 .values()
                 .filter_map(|(_, measured)| match measured {
-                    Measured::Outage(outage) => Some(Outage::clone(outage)),
+                    Measured::Outage(outage) => outage.is_over.then(|| Outage::clone(outage)),
                     Measured::Handover(_) => None,
                 }),
         );
-        all.retain(|outage| !is_recorded(state, outage.id));
+        let over = (state.record().outages().iter()).filter(|outage| outage.is_over);
+        let over = BTreeSet::from_iter(over.map(|outage| outage.id));
+        all.retain(|outage| !over.contains(&outage.id));
         all
     }
 }
 
 pub(super) fn is_recorded(state: &State, id: OutageId) -> bool {
-    (state.record().outages().iter()).any(|outage| outage.id == id)
+    (state.record().outages().iter()).any(|outage| outage.id == id && outage.is_over)
 }
 
 async fn record(api: &ApiState, outages: Vec<Outage>) {
-    let ids = Vec::from_iter(outages.iter().map(|outage| outage.id));
+    let ids = Vec::from_iter(outages.iter().map(|outage| (outage.id, outage.is_over)));
     if !api.publisher.version().state.has(Rule::Outages) {
         for outage in outages {
             on_recorded(api, &outage);
@@ -273,8 +313,9 @@ async fn record(api: &ApiState, outages: Vec<Outage>) {
     ))
     .await
     {
-        let waiting = &mut lock(&api.history.queue).waiting;
-        ids.iter().for_each(|id| drop(waiting.remove(id)));
+        let mut queue = lock(&api.history.queue);
+        ids.into_iter()
+            .for_each(|(id, is_over)| queue.remove(id, is_over));
     } else {
         sleep(RETRY_PAUSE).await;
     }

@@ -6,10 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_coord::{AuditCommand, Command, Group, State};
-use quorate_types::{Cause, ClusterTime, Outage, OutageCause, OutageId, WallTime};
+use quorate_coord::{AuditCommand, Command, Group, Rule, State};
+use quorate_types::{Cause, ClusterTime, LogIndex, Outage, OutageCause, OutageId, WallTime};
 use tokio::time::sleep;
 
+use super::outages::{Knowledge, Measured};
 use super::{History, lock, outages};
 use crate::api::ApiState;
 use crate::clock;
@@ -22,6 +23,12 @@ const GAP_MS_MIN: u64 = 1_500;
 /// How long other servers get to catch up before an announcement, and then to correct it.
 const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 const CORRECTION_TIME: Duration = Duration::from_millis(1_500);
+/// A server that begins to lead within so many times `CATCH_UP_TIME` announces its gap.
+const ANNOUNCEMENT_TRIES: usize = 6;
+/// A later announcement is about another gap.
+const EXCHANGE_MS: u64 = 2_000;
+/// The record does not wait for the expiry of a longer session.
+const AWAITED_TTL_MS_MAX: u64 = 30_000;
 /// A correction must be shorter by this much, which ends the exchange.
 const CORRECTION_MS_MIN: u64 = 1_000;
 /// For so long after a gap, nodes reconnect and give up the tenures that it has interrupted.
@@ -36,8 +43,19 @@ pub(super) struct Gaps {
     pub(super) confirmed_ms: Option<u64>,
     /// The last gap's end and length.
     last: Option<(u64, u64)>,
-    /// The shortest gap that was announced since the last one ended here.
-    shortest_ms: Option<u64>,
+    exchange: Option<Exchange>,
+    /// The beginning and the end of the last gap that was an outage.
+    pub(super) last_outage: Option<[u64; 2]>,
+    /// When the last leading server that was lost fell silent.
+    pub(super) leader_lost_ms: Option<u64>,
+}
+
+/// An announcement with its corrections.
+#[derive(Clone, Copy)]
+struct Exchange {
+    index: LogIndex,
+    at_ms: u64,
+    shortest_ms: u64,
 }
 
 impl Gaps {
@@ -53,7 +71,7 @@ impl Gaps {
         let before_ms = self.confirmed_ms.replace(now_ms)?;
         let gap_ms = now_ms.saturating_sub(before_ms + HALF_INTERVAL_MS);
         (gap_ms >= GAP_MS_MIN).then(|| {
-            (self.last, self.shortest_ms) = (Some((now_ms, gap_ms)), None);
+            self.last = Some((now_ms, gap_ms));
             gap_ms
         })
     }
@@ -65,20 +83,30 @@ impl Gaps {
     }
 
     /// Takes note of an announcement, and returns this server's correction of it.
-    fn correct(&mut self, announced_ms: u64, now_ms: u64) -> Option<u64> {
-        let shortest_ms = self
-            .shortest_ms
-            .map_or(announced_ms, |ms| ms.min(announced_ms));
-        self.shortest_ms = Some(shortest_ms);
+    fn correct(&mut self, index: LogIndex, announced_ms: u64, now_ms: u64) -> Option<u64> {
+        self.exchange
+            .take_if(|last| last.at_ms + EXCHANGE_MS < now_ms);
+        let exchange = self.exchange.get_or_insert(Exchange {
+            index,
+            at_ms: now_ms,
+            shortest_ms: announced_ms,
+        });
+        exchange.shortest_ms = exchange.shortest_ms.min(announced_ms);
         let ongoing_ms = now_ms.saturating_sub(self.confirmed_ms? + HALF_INTERVAL_MS);
         let own_ms = self.ended_near(now_ms).unwrap_or(0).max(ongoing_ms);
         (own_ms + CORRECTION_MS_MIN <= announced_ms).then_some(own_ms)
     }
 }
 
-async fn announce(api: &ApiState, after_ms: u64) {
+async fn announce(api: &ApiState, after_ms: u64) -> bool {
     let command = Command::Audit(AuditCommand::QuorumRegained { after_ms });
-    api.propose_own(&CallContext::NONE, command).await;
+    api.propose_own(&CallContext::NONE, command).await
+}
+
+/// This server has given up on its leader, usually after an election timeout.
+pub(crate) fn on_leader_lost(api: &ApiState) {
+    let silent_ms = api.timing.detection_min.as_millis() as u64;
+    lock(&api.history.gaps).leader_lost_ms = Some(clock::wall().0.saturating_sub(silent_ms));
 }
 
 /// A quorum has confirmed a read, and this server has applied all entries before it.
@@ -86,7 +114,7 @@ pub(crate) fn on_quorum_confirmed(api: &Arc<ApiState>) {
     let now_ms = clock::wall().0;
     let gap_ms = lock(&api.history.gaps).confirm(now_ms);
     History::stamp_file(&api.history);
-    if let Some(length_ms) = gap_ms.filter(|_| outages::leads(api)) {
+    if let Some(length_ms) = gap_ms {
         let state = &api.publisher.version().state;
         let gap = Gap {
             id: OutageId {
@@ -101,8 +129,8 @@ pub(crate) fn on_quorum_confirmed(api: &Arc<ApiState>) {
     }
 }
 
-pub(super) fn on_announcement(api: &Arc<ApiState>, announced_ms: u64) {
-    let correction = lock(&api.history.gaps).correct(announced_ms, clock::wall().0);
+pub(super) fn on_announcement(api: &Arc<ApiState>, index: LogIndex, announced_ms: u64) {
+    let correction = lock(&api.history.gaps).correct(index, announced_ms, clock::wall().0);
     if let Some(own_ms) = correction {
         let api = Arc::clone(api);
         tokio::spawn(async move { announce(&api, own_ms).await });
@@ -118,20 +146,59 @@ struct Gap {
     ended_at: ClusterTime,
 }
 
-async fn settle(api: Arc<ApiState>, mut gap: Gap) {
-    sleep(CATCH_UP_TIME).await;
-    announce(&api, gap.length_ms).await;
-    sleep(CORRECTION_TIME).await;
-    let shortest_ms = lock(&api.history.gaps).shortest_ms;
-    gap.length_ms = gap.length_ms.min(shortest_ms.unwrap_or(u64::MAX));
-    if gap.length_ms >= GAP_MS_MIN {
-        // It looks at every group.
-        tokio::task::spawn_blocking(move || {
-            let outage = gap.outage(&api);
-            lock(&api.history.queue).push_now(outage);
-            api.history.queued.notify_one();
-        });
+/// Waits until a leader has announced this gap, and says how much this server knows of it. `None`
+/// if none does, so that only this server was away.
+async fn await_announcement(api: &ApiState, gap: &Gap) -> Option<Knowledge> {
+    for _ in 0..ANNOUNCEMENT_TRIES {
+        sleep(CATCH_UP_TIME).await;
+        if gap.exchange(api).is_some() {
+            return Some(Knowledge::Follower);
+        }
+        let has_level = api.publisher.version().state.has(Rule::Outages);
+        if outages::leads(api) && (!has_level || announce(api, gap.length_ms).await) {
+            return Some(Knowledge::FirstHand);
+        }
     }
+    None
+}
+
+/// Every server with a gap measures it, in case the leader does not last.
+async fn settle(api: Arc<ApiState>, mut gap: Gap) {
+    let Some(knowledge) = await_announcement(&api, &gap).await else {
+        return;
+    };
+    sleep(CORRECTION_TIME).await;
+    if let Some(exchange) = gap.exchange(&api) {
+        (gap.id.index, gap.length_ms) = (exchange.index, gap.length_ms.min(exchange.shortest_ms));
+    }
+    if gap.length_ms < GAP_MS_MIN {
+        return;
+    }
+    lock(&api.history.gaps).last_outage = Some([gap.end_ms - gap.length_ms, gap.end_ms]);
+    // A node that does not come back expires, and has an outage of its own.
+    let expired_ms = gap.end_ms + expiry_wait_ms(&api.publisher.version().state);
+    sleep(Duration::from_millis(
+        expired_ms.saturating_sub(clock::wall().0),
+    ))
+    .await;
+    // It looks at every group.
+    tokio::task::spawn_blocking(move || {
+        if !outages::is_recorded(&api.publisher.version().state, gap.id) {
+            let measured = Measured::Outage(gap.outage(&api).into());
+            api.history.enqueue(gap.id, measured, knowledge);
+        }
+    });
+}
+
+/// How long after the servers' return the sessions of lost leaders have expired.
+fn expiry_wait_ms(state: &State) -> u64 {
+    let leaders = state
+        .sessions()
+        .nodes()
+        .filter(|node| node.load.tenures > 0);
+    let ttls = leaders.filter_map(|node| Some(state.session(node.session?)?.ttl_ms));
+    let longest_ms = ttls.filter(|ttl_ms| *ttl_ms <= AWAITED_TTL_MS_MAX).max();
+    longest_ms.map_or(0, |ttl_ms| ttl_ms + ttl_ms / 50 + HALF_INTERVAL_MS)
 }
 
 /// A tenure that was led before a gap, and lapsed in it.
@@ -142,10 +209,16 @@ struct Lapse {
 }
 
 impl Gap {
+    fn exchange(&self, api: &ApiState) -> Option<Exchange> {
+        let last = lock(&api.history.gaps).exchange;
+        last.filter(|exchange| exchange.at_ms + HALF_INTERVAL_MS >= self.end_ms)
+    }
+
     fn outage(&self, api: &ApiState) -> Outage {
         let version = api.publisher.version();
         let mut outage = Outage {
             id: self.id,
+            is_over: true,
             cause: OutageCause::ServersDown,
             detail: String::new(),
             node: None,
@@ -159,9 +232,10 @@ impl Gap {
             tenures: Vec::new(),
             trace: outages::made_up_trace(api, self.id.index),
         };
-        let since_ms = clock::wall().0.saturating_sub(self.end_ms);
+        let now_ms = clock::wall().0;
+        let after_ms = |at| (api.history.unix_ms(&version, at, now_ms)).saturating_sub(self.end_ms);
         for group in version.state.groups().iter() {
-            let Some(lapse) = self.lapse_of(&version.state, group, since_ms) else {
+            let Some(lapse) = self.lapse_of(&version.state, group, after_ms) else {
                 continue;
             };
             outage.groups += 1;
@@ -176,19 +250,36 @@ impl Gap {
         outage
     }
 
-    /// `since_ms`: the time since the gap.
-    fn lapse_of(&self, state: &State, group: &Group, since_ms: u64) -> Option<Lapse> {
+    /// `after_ms` says how long after the gap a moment was.
+    fn lapse_of(
+        &self,
+        state: &State,
+        group: &Group,
+        after_ms: impl Fn(ClusterTime) -> u64,
+    ) -> Option<Lapse> {
+        // A managed database goes on without the servers.
+        if group.spec.is_database() {
+            return None;
+        }
         let was_led = |at: Option<ClusterTime>| at.is_some_and(|at| at <= self.ended_at);
         let current = group.tenure.as_deref();
-        let past = (group.history.iter())
-            .find(|past| was_led(past.activated_at) && past.ended_at > self.ended_at);
+        let past = group.history.iter().find(|past| {
+            was_led(past.activated_at)
+                && past.ended_at > self.ended_at
+                && after_ms(past.ended_at) <= AFTERMATH_MS
+        });
         // A lease lasts for 5/6 of the TTL on average. `contend` stops a quarter earlier, and then
         // releases its tenure.
-        let (holder, token, served_percent, after_ms) = match past {
+        let (holder, token, served_percent, resumed_ms) = match past {
             Some(past) => {
                 let led_at = current.and_then(|tenure| tenure.activated_at);
-                let after_ms = led_at.map(|at| at.ms_since(past.ended_at) + RECONNECT_MS);
-                (past.holder, past.token, 58, after_ms.unwrap_or(since_ms))
+                let unled_ms = || clock::wall().0.saturating_sub(self.end_ms);
+                (
+                    past.holder,
+                    past.token,
+                    58,
+                    led_at.map_or_else(unled_ms, &after_ms),
+                )
             }
             None => {
                 let tenure = current.filter(|tenure| was_led(tenure.activated_at))?;
@@ -196,15 +287,11 @@ impl Gap {
             }
         };
         let session = state.session(holder?)?;
-        // A managed database goes on without the servers.
-        if super::timelines::is_database(state, session.node.as_ref()?) {
-            return None;
-        }
         let served_ms = session.ttl_ms * served_percent / 100;
         Some(Lapse {
             token,
             ending: past.map(|past| past.cause),
-            leaderless_ms: (self.length_ms + after_ms).checked_sub(served_ms)?,
+            leaderless_ms: (self.length_ms + resumed_ms).checked_sub(served_ms)?,
         })
     }
 }
@@ -217,20 +304,34 @@ mod tests {
     fn a_server_that_was_away_alone_is_corrected_by_the_others() {
         let (mut away, mut other) = (Gaps::since(Some(0)), Gaps::since(Some(3_590_000)));
         assert_eq!(away.confirm(3_600_000), Some(3_599_500));
-        assert_eq!(other.correct(3_599_500, 3_600_000), Some(9_500));
+        assert_eq!(
+            other.correct(LogIndex(1), 3_599_500, 3_600_000),
+            Some(9_500)
+        );
         assert_eq!(other.confirm(3_600_100), Some(9_600));
-        assert_eq!(other.correct(3_599_500, 3_600_500), Some(9_600));
-        assert_eq!(away.correct(9_600, 3_600_600), None);
-        assert_eq!(other.correct(9_600, 3_600_600), None, "the exchange ends");
-        assert_eq!(away.shortest_ms, Some(9_600));
+        assert_eq!(
+            other.correct(LogIndex(1), 3_599_500, 3_600_500),
+            Some(9_600)
+        );
+        assert_eq!(away.correct(LogIndex(1), 9_600, 3_600_600), None);
+        assert_eq!(
+            other.correct(LogIndex(1), 9_600, 3_600_600),
+            None,
+            "the exchange ends"
+        );
+        assert_eq!(away.exchange.unwrap().shortest_ms, 9_600);
     }
 
     #[test]
     fn a_first_start_and_an_election_are_no_gaps() {
         let mut gaps = Gaps::default();
-        assert_eq!(gaps.correct(60_000, 50_000), None, "it knows nothing");
+        assert_eq!(
+            gaps.correct(LogIndex(1), 60_000, 50_000),
+            None,
+            "it knows nothing"
+        );
         assert_eq!(gaps.confirm(50_000), None);
         assert_eq!(gaps.confirm(51_400), None);
-        assert_eq!(gaps.correct(60_000, 51_500), Some(0));
+        assert_eq!(gaps.correct(LogIndex(1), 60_000, 51_500), Some(0));
     }
 }

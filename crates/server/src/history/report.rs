@@ -296,7 +296,10 @@ impl ApiState {
         let unfinished = self.history.unfinished_outages(&version.state);
         let mut events = lock(&self.history.events).clone();
         (unfinished.iter()).for_each(|outage| events.this_hour().add_outage(outage));
-        let recorded = self.history.recorded_outages(&version.state).into_iter();
+        let recorded = self
+            .history
+            .recorded_outages(&version.state, &unfinished)
+            .into_iter();
         let mut outages = Vec::from_iter(recorded.map(Arc::unwrap_or_clone).chain(unfinished));
         outages.retain(|it| it.began_ms.0.saturating_add(it.length_ms()) >= since_ms);
         outages.sort_by_key(|outage| outage.began_ms);

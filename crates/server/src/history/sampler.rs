@@ -16,6 +16,8 @@ use crate::api::ApiState;
 use crate::clock;
 
 const SAVE_INTERVAL_S: u64 = 60;
+/// An outage is saved sooner, since another one may follow.
+const NEWS_INTERVAL_S: u64 = 3;
 /// Samples are kept for three days, about this many for each doubling of their age.
 const SAMPLES_PER_DOUBLING: u64 = 32;
 const SAMPLE_AGE_S_MAX: u64 = 3 * 86_400;
@@ -74,7 +76,13 @@ pub(super) async fn sample_forever(api: Arc<ApiState>) {
         }
         // The first save makes the file that keeps the time of the last quorum.
         let is_first = saving.is_none() && api.contact.has_caught_up();
-        if (is_first || second.is_multiple_of(SAVE_INTERVAL_S))
+        let has_news = api.history.has_news.load(Ordering::Relaxed);
+        let interval_s = if has_news {
+            NEWS_INTERVAL_S
+        } else {
+            SAVE_INTERVAL_S
+        };
+        if (is_first || second.is_multiple_of(interval_s))
             // Not awaited, since this loop tells the others of a stalled disk.
             && saving.as_ref().is_none_or(JoinHandle::is_finished)
         {

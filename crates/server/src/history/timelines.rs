@@ -63,12 +63,10 @@ impl History {
 }
 
 /// Whether an agent manages a database as this node.
-pub(super) fn is_database(state: &State, node: &NodeName) -> bool {
+fn is_database(state: &State, node: &NodeName) -> bool {
     let session = state.node(node).and_then(|node| node.session);
     let mut groups = (session.into_iter()).flat_map(|id| state.groups().contended_by(id));
-    state.agents().knows(node)
-        && (groups.next())
-            .is_some_and(|group| state.shard_reader().membership(&group.key.name).is_some())
+    groups.next().is_some_and(|group| group.spec.is_database())
 }
 
 /// Follows the health that agents report.
@@ -113,9 +111,14 @@ fn note_failure(api: &ApiState, state: &State, node: &NodeName, failure: Option<
             current.until_ms = Some(now_ms);
             let ended = current.clone();
             drop(troubles);
-            outages::on_recovery(api, state, node, ended);
+            outages::on_recovery(api, state, node, &ended);
         }
-        (None, Some(found)) => drop(troubles.insert(node.clone(), found)),
+        (None, Some(found)) => {
+            let session = state.node(node).and_then(|node| node.session);
+            let mut held = (session.into_iter()).flat_map(|id| state.groups().held_by(id));
+            let token = held.find_map(|group| Some(group.tenure.as_ref()?.token));
+            troubles.insert(node.clone(), Trouble { token, ..found });
+        }
         (None, None) => {}
     }
 }

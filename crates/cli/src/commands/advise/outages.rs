@@ -1,10 +1,10 @@
 //! The first part of `quorate advise`: the outages by cause, and the last few in words.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use quorate_server::history::{Failovers, Hour, OutageSum, Report};
 use quorate_text::{describe_outage, time_span};
-use quorate_types::OutageCause::NodeCrashed;
 use quorate_types::{Cause, Outage};
 use serde::Serialize;
 
@@ -28,7 +28,7 @@ pub(super) struct Outages {
 }
 
 /// All servers count the same, so each hour is taken from the one that missed least.
-fn best_hours(reports: &[Report], count: impl Fn(&Hour) -> (u64, u64)) -> Vec<&Hour> {
+fn best_hours(reports: &[Report], count: impl Fn(&Hour) -> u64) -> Vec<&Hour> {
     let mut hours = Vec::from_iter(reports.iter().flat_map(|report| &report.events.hours));
     hours.sort_by_key(|hour| count(hour));
     let best = BTreeMap::from_iter(hours.into_iter().map(|hour| (hour.at_ms, hour)));
@@ -38,12 +38,9 @@ fn best_hours(reports: &[Report], count: impl Fn(&Hour) -> (u64, u64)) -> Vec<&H
 impl Outages {
     pub(super) fn of(reports: &[Report]) -> Self {
         let mut found = Self::default();
-        // Until an outage is recorded, only the node's own server can tell a crash from a silence.
         let weight = |hour: &Hour| {
             let outages = hour.outages.iter().map(|sum| sum.outages).sum::<u64>();
-            let groups = hour.failovers.values().map(|sum| sum.count).sum::<u64>();
-            let crashes = (hour.outages.iter()).filter(|sum| sum.cause == NodeCrashed);
-            (outages + groups, crashes.map(|sum| sum.outages).sum())
+            outages + hour.failovers.values().map(|sum| sum.count).sum::<u64>()
         };
         for hour in best_hours(reports, weight) {
             (hour.outages.iter()).for_each(|sum| sum.add_to(&mut found.causes));
@@ -55,19 +52,13 @@ impl Outages {
             }
         }
         (found.causes).sort_by_key(|sum| (sum.cause, sum.ending));
-        for hour in best_hours(reports, |hour| (hour.handovers.count, 0)) {
+        for hour in best_hours(reports, |hour| hour.handovers.count) {
             found.handovers.add(hour.handovers);
         }
         let mut all = Vec::from_iter(reports.iter().flat_map(|report| &report.outages));
-        all.sort_by_key(|outage| {
-            (
-                outage.id,
-                outage.groups_unled > 0,
-                outage.cause != NodeCrashed,
-            )
-        });
+        all.sort_by_key(|outage| (outage.id, !outage.is_over, Reverse(outage.length_ms())));
         all.dedup_by_key(|outage| outage.id);
-        all.sort_by_key(|outage| std::cmp::Reverse(outage.began_ms));
+        all.sort_by_key(|outage| Reverse(outage.began_ms));
         found.outages = all.into_iter().cloned().collect();
         found
     }
@@ -97,13 +88,13 @@ impl Outages {
 
     /// `observed`: the length of the history.
     pub(super) fn print(&self, observed: &str) -> anyhow::Result<()> {
-        if self.causes.is_empty() && self.unexplained.is_empty() {
-            output::line(format!("no outage in {observed} of history"))?;
-        } else {
+        if !self.causes.is_empty() || !self.unexplained.is_empty() {
             output::line(format!(
                 "outages in {observed} of history, counted by whole hours:"
             ))?;
             self.print_causes()?;
+        } else if self.outages.is_empty() {
+            output::line(format!("no outage in {observed} of history"))?;
         }
         if self.handovers.count > 0 {
             let (count, longest) = (self.handovers.count, self.handovers.leaderless_ms_max);

@@ -14,6 +14,8 @@ use crate::output;
 const LOOK_UP_AFTER: Duration = Duration::from_millis(500);
 /// Time for the servers to end a session whose TTL has passed.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
+/// The process that this one replaces may need some time to stop.
+const WAIT_MIN: Duration = Duration::from_secs(15);
 
 /// The other session under this node's name.
 #[derive(Default)]
@@ -33,10 +35,10 @@ impl Holder {
         sleep(LOOK_UP_AFTER).await;
         if let Some((session, ttl)) = look_up(client, name).await {
             // A change of the leading server starts the TTL again.
-            let wait = ttl * 2 + EXPIRY_MARGIN;
+            let wait = (ttl * 2 + EXPIRY_MARGIN).max(WAIT_MIN);
             output::note(format!(
                 "note: the name `{name}` is in use by session {session}; waiting up to {wait:?}, \
-                 in case its process has crashed"
+                 in case its process has crashed or is stopping"
             ));
             self.is_watched.store(true, Ordering::Relaxed);
             sleep(wait).await;

@@ -203,9 +203,10 @@ impl TransferArgs {
         let client = context.client()?;
         let what = || format!("transfer group `{name}`");
         // A handover loses nothing, so only a forced transfer asks.
-        let careful = Careful {
-            yes: self.careful.yes || !self.force,
-            ..self.careful
+        let careful = if self.force {
+            self.careful
+        } else {
+            self.careful.unasked()
         };
         let action = self.action(&client, &name, to.as_ref());
         if !context.proceeds(careful, action).await? {

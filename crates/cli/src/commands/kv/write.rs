@@ -132,27 +132,28 @@ impl DelArgs {
     ) -> anyhow::Result<u8> {
         let range = self.range.range(encoding)?;
         let is_single = range.is_single();
-        let missing = || {
-            let message = format!("key `{}` does not exist", self.range.first);
-            Failure::new(Code::NotFound, message).into()
-        };
         let action = async {
             let read = Read::of(range.clone()).keys_only();
             let found = kv.range(read.limit(output::NAMES_SHOWN as u64)).await?;
             let keys = found.kvs.iter().map(|pair| pair.key.escape_ascii());
             let keys = output::some_of(keys, usize::try_from(found.count)?);
             match found.count {
-                0 if is_single => Err(missing()),
                 0 => Ok("delete 0 keys".to_owned()),
                 count => Ok(format!("delete {}: {keys}", count_of(count, "key"))),
             }
+        };
+        let careful = if is_single {
+            careful.unasked()
+        } else {
+            careful
         };
         if !context.proceeds(careful, action).await? {
             return Ok(0);
         }
         let answer = kv.delete(range, self.prev).await?;
         if is_single && answer.deleted == 0 {
-            return Err(missing());
+            let message = format!("key `{}` does not exist", self.range.first);
+            return Err(Failure::new(Code::NotFound, message).into());
         }
         let previous = answer.prev_kvs.iter();
         let deleted = Deleted {

@@ -1,5 +1,6 @@
 //! Where a server's settings come from, and the mistakes in them with which it still starts.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use quorate_server::{ConfigFile, ServerConfig};
@@ -74,6 +75,7 @@ impl Findings {
             found.check_announced(config, origin);
             found.check_listening(config, origin);
         }
+        found.check_ports(config, origin);
         let key = "watch_progress_notify_interval";
         if let Some(text) = &origin.given.watch_progress_notify_interval
             && text.parse::<u32>().is_ok()
@@ -83,6 +85,28 @@ impl Findings {
             found.doubts.push(origin.locate(key, &doubt));
         }
         found
+    }
+
+    fn check_ports(&mut self, config: &ServerConfig, origin: &Origin) {
+        let listeners = [
+            ("client_listen", Some(config.client_listen)),
+            ("peer_listen", Some(config.peer_listen)),
+            ("metrics_listen", config.metrics_listen),
+        ];
+        let given = listeners
+            .iter()
+            .filter_map(|(key, address)| Some((*key, (*address)?)));
+        let given = Vec::from_iter(given.filter(|(_, address)| address.port() != 0));
+        for (place, (key, address)) in given.iter().enumerate() {
+            let collides = |other: &SocketAddr| {
+                let is_any = other.ip().is_unspecified() || address.ip().is_unspecified();
+                other.port() == address.port() && (is_any || other.ip() == address.ip())
+            };
+            if let Some((first, _)) = given[..place].iter().find(|(_, other)| collides(other)) {
+                let message = format!("`{key}` has the port of `{first}`; give it one of its own");
+                self.slips.push(origin.locate(key, &message));
+            }
+        }
     }
 
     fn check_announced(&mut self, config: &ServerConfig, origin: &Origin) {
@@ -109,6 +133,17 @@ impl Findings {
         let Some(own) = (config.initial_cluster.iter()).find(|it| it.name == config.name) else {
             return;
         };
+        let client_port = format!(":{}", config.client_listen.port());
+        if own.peer_address.ends_with(&client_port)
+            && config.peer_listen.port() != config.client_listen.port()
+        {
+            let message = format!(
+                "`initial_cluster` has `{}`, which is the client port; write the port of `peer_listen`, {}",
+                own.peer_address,
+                config.peer_listen.port()
+            );
+            self.doubts.push(origin.locate("initial_cluster", &message));
+        }
         for (key, listen, announced) in [
             ("peer_listen", config.peer_listen, &own.peer_address),
             ("client_listen", config.client_listen, &own.client_address),

@@ -4,7 +4,7 @@ use quorate_coord::{Group, PastTenure};
 use quorate_types::{Action, GroupName, Outage, Phase};
 use serde_json::{Value, json};
 
-use super::outages::Seen;
+use super::outages::{SHOWN_MAX, Seen};
 use super::{Answer, Ask, parse};
 use crate::api::{convert, explain, no_group};
 
@@ -103,7 +103,12 @@ impl Ask {
         why.contenders.truncate(CONTENDERS_MAX);
         let now_ms = crate::clock::wall().0;
         let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
-        let outages = self.all_outages();
+        // An outage names only its first groups.
+        let outages = self.outages_where(|outage| {
+            let mut history = group.history.iter();
+            outage.tenures.iter().any(|(named, _)| *named == name)
+                || history.any(|past| has_ended(outage, past, date(past.ended_at)))
+        });
         let past = group.history.iter().filter_map(|it| {
             let (began_ms, cause) = (date(it.activated_at?), it.revoked_for.unwrap_or(it.cause));
             let seen = (outages.iter()).find(|seen| has_ended(&seen.outage, it, date(it.ended_at)));
@@ -131,10 +136,9 @@ impl Ask {
             // Without `--yes` it only looks.
             (group.phase == Phase::Polling).then_some("accept-loss"),
         ];
-        let is_named = |outage: &Outage| outage.tenures.iter().any(|(group, _)| *group == name);
         Ok(json!({
             "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms,
-            "outages": self.last_outages(is_named),
+            "outages": Vec::from_iter(outages.iter().take(SHOWN_MAX).map(Seen::row)),
             "commands": Vec::from_iter(commands.into_iter().flatten()),
         }))
     }

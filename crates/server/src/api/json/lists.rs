@@ -11,9 +11,6 @@ use super::commands::Commands;
 use super::{Answer, Ask, LOCAL};
 use crate::api::shards;
 
-/// `quorate redis create` puts this among the preferred labels of a set's group.
-const DATABASE_LABEL: &str = "quorate/first-primary";
-
 impl Ask {
     /// The shards after the cursor, by name. The state has them in the order of their creation.
     fn later_shards(
@@ -93,16 +90,12 @@ impl Ask {
         let firsts = self.later_shards(|it| it.slots.from == 0);
         self.page(firsts.filter_map(|(name, shard)| {
             let reported = self.api.lags.of(name);
-            let is_database = reported.is_some()
-                || state
-                    .group(name)?
-                    .spec
-                    .prefer
-                    .iter()
-                    .any(|it| it.0 == DATABASE_LABEL);
+            let is_database = reported.is_some() || state.group(name)?.spec.is_database();
             let replicas = shards::view(state, name, shard).replicas;
             (is_database && shards::may_view_set(state, &self.caller, &shard.set)).then(|| {
-                let is_paused = state.group(name).is_some_and(super::overview::is_paused);
+                let is_paused = state
+                    .group(name)
+                    .is_some_and(crate::api::warnings::is_paused);
                 let switch = (!is_paused && self.can_hand_over(name)).then_some("redis switch");
                 let row = json!({
                     "set": shard.set, "shard": name, "replicas": replicas, "reported": reported,

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Answer, Ask};
 
 /// The most outages on the page of something else.
-const SHOWN_MAX: usize = 10;
+pub(super) const SHOWN_MAX: usize = 10;
 
 /// An outage as the caller may see it.
 pub(super) struct Seen {
@@ -28,28 +28,32 @@ impl Seen {
 }
 
 impl Ask {
-    /// A team sees the outages that name one of its groups, and no other group's name in them.
-    fn visible(&self, outage: Arc<Outage>) -> Option<Arc<Outage>> {
-        if self.allow("").is_ok() {
-            return Some(outage);
-        }
-        let mut own = Arc::unwrap_or_clone(outage);
-        (own.tenures).retain(|(group, _)| self.allow(group.as_str()).is_ok());
-        (!own.tenures.is_empty() || own.node.is_none()).then(|| own.into())
-    }
-
-    /// The newest first.
-    pub(super) fn all_outages(&self) -> Vec<Seen> {
+    /// The outages that a test accepts, the newest first, and without other teams' groups.
+    pub(super) fn outages_where(&self, is_wanted: impl Fn(&Outage) -> bool) -> Vec<Seen> {
         let (history, state) = (&self.api.history, &self.version.state);
-        let recorded = (history.recorded_outages(state).into_iter()).map(|it| (it, false));
-        let open = (history.unfinished_outages(state).into_iter()).map(|it| (it.into(), true));
-        let seen = recorded.chain(open).filter_map(|(outage, is_open)| {
-            let outage = self.visible(outage)?;
-            Some(Seen { outage, is_open })
-        });
+        let open = history.unfinished_outages(state);
+        let recorded = (history.recorded_outages(state, &open).into_iter()).map(|it| (it, false));
+        let all = recorded.chain(open.into_iter().map(|outage| (outage.into(), true)));
+        let seen = all
+            .filter(|(outage, _)| is_wanted(outage))
+            .map(|(mut outage, is_open)| {
+                if self.allow("").is_err() {
+                    let tenures = &mut Arc::make_mut(&mut outage).tenures;
+                    tenures.retain(|(group, _)| self.allow(group.as_str()).is_ok());
+                }
+                Seen { outage, is_open }
+            });
         let mut all = Vec::from_iter(seen);
         all.sort_by_key(|seen| std::cmp::Reverse(seen.outage.began_ms));
         all
+    }
+
+    /// A team sees the outages of the servers, and those that name one of its groups.
+    fn all_outages(&self) -> Vec<Seen> {
+        self.outages_where(|outage| {
+            let mut groups = outage.tenures.iter().map(|(group, _)| group.as_str());
+            outage.node.is_none() || groups.any(|group| self.allow(group).is_ok())
+        })
     }
 
     pub(super) fn last_outages(&self, is_wanted: impl Fn(&Outage) -> bool) -> Vec<Value> {

@@ -11,12 +11,6 @@ use crate::operation_watch::OperationHealth;
 
 /// As in the alert `QuorateKeySpaceFills`.
 const QUOTA_PERCENT_MAX: u64 = 80;
-/// `quorate redis pause` puts this among the preferred labels of a set's group.
-const PAUSED_LABEL: &str = "quorate/paused";
-
-pub(super) fn is_paused(group: &quorate_coord::Group) -> bool {
-    group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
-}
 
 impl Ask {
     fn quorum(&self, status: &Status) -> Value {
@@ -105,7 +99,7 @@ impl Ask {
     fn paused_databases(&self) -> impl Iterator<Item = Warning> {
         let state = &self.version.state;
         let paused = warnings::first_shards(state).filter(|(set, group)| {
-            is_paused(group) && shards::may_view_set(state, &self.caller, set)
+            warnings::is_paused(group) && shards::may_view_set(state, &self.caller, set)
         });
         paused.take(10).map(|(set, _)| {
             let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");
