@@ -85,7 +85,8 @@ impl StatusArgs {
         let asked = ask_all(context, !self.only_endpoints).await;
         let is_silent = |error: &anyhow::Error| crate::hint::code_of(error) == Code::Unavailable;
         if context.format() == Format::Table && asked.as_ref().is_err_and(is_silent) {
-            output::line("unavailable: no server answers")?;
+            // A command that fails prints nothing on standard output.
+            output::note("unavailable: no server answers");
         }
         let servers = asked?;
         let verdict = health::judge(context, &servers, self.only_endpoints).await?;

@@ -167,7 +167,7 @@ fn only_a_terminal_is_asked_and_the_environment_does_nothing_silently() {
     for key in ["a", "b", "c", "d"] {
         cluster.run(&["kv", "put", key, "1"]).ok();
     }
-    let refused = at_terminal("kv del a", "n\n");
+    let refused = at_terminal("kv del a --prefix", "n\n");
     assert!(
         refused.code == 1 && refused.out.contains("delete 1 key: a. Go on?"),
         "{refused:?}"
@@ -179,9 +179,12 @@ fn only_a_terminal_is_asked_and_the_environment_does_nothing_silently() {
         inherited.err.contains("QUORATE_DRY_RUN is set"),
         "{inherited:?}"
     );
-    at_terminal("kv del b", "y\n").ok();
-    at_terminal("kv del c --yes", "").ok();
-    at_terminal("kv del d 2>/dev/null", "").ok();
+    at_terminal("kv del b --prefix", "y\n").ok();
+    at_terminal("kv del c --prefix --yes", "").ok();
+    let hidden = at_terminal("kv del d --prefix 2>/dev/null", "n\n");
+    assert_eq!(hidden.code, 1, "a redirection skips no question");
+    // Released scripts do this at terminals.
+    at_terminal("kv del d", "").ok();
     assert_eq!(json(&cluster, "kv list")["count"], 1);
     ask(&cluster, "kv get a").ok();
 }

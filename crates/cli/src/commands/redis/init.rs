@@ -186,7 +186,13 @@ impl InitArgs {
             databases: settings.databases,
             slips: Vec::new(),
         };
-        file.check().and(file.check_reach()).map_err(|why| {
+        let mut reach = file.check_reach();
+        // An import's addresses can only be corrected in the file that it writes.
+        if let (Err(why), true) = (&reach, self.hosts.is_empty()) {
+            output::note(format!("warning: in `{path}`, {why}"));
+            reach = Ok(());
+        }
+        file.check().and(reach).map_err(|why| {
             Failure::usage(why).with_hint("--hosts names the hosts; --help lists the ports")
         })?;
         let text = HEADER.to_owned() + &toml::to_string(&file)?;
