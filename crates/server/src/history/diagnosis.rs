@@ -225,8 +225,8 @@ mod tests {
     }
 
     /// The cause, and for how long the node had not served.
-    fn found(loss: Loss, evidence: Evidence) -> Option<(OutageCause, u64)> {
-        match loss.diagnose(&evidence) {
+    fn found(loss: Loss, evidence: &Evidence) -> Option<(OutageCause, u64)> {
+        match loss.diagnose(evidence) {
             Diagnosis::Outage {
                 cause, began_ms, ..
             } => Some((cause, AT_MS - began_ms)),
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn an_expiry_is_a_crash_only_if_the_connection_had_just_closed() {
-        let expired = |evidence| found(loss(Cause::Expired), evidence);
+        let expired = |evidence| found(loss(Cause::Expired), &evidence);
         let closed = |ago_ms| {
             seen(Silence::Closed {
                 at_ms: AT_MS - ago_ms,
@@ -267,7 +267,7 @@ mod tests {
             servers_outage: Some([AT_MS - ago_ms - 9_000, AT_MS - ago_ms]),
             ..Evidence::default()
         };
-        let expired = |evidence| found(loss(Cause::Expired), evidence);
+        let expired = |evidence| found(loss(Cause::Expired), &evidence);
         assert_eq!(expired(after(3_000)), Some((NodeSilent, 12_000)));
         assert_eq!(expired(after(5_000)), Some((NodeSilent, 2_400)));
     }
@@ -278,7 +278,7 @@ mod tests {
             leader_lost_ms: Some(AT_MS - ago_ms),
             ..Evidence::default()
         };
-        let expired = |evidence| found(loss(Cause::Expired), evidence);
+        let expired = |evidence| found(loss(Cause::Expired), &evidence);
         assert_eq!(expired(lost(3_500)), Some((NodeSilent, 3_500)));
         assert_eq!(expired(lost(60_000)), Some((NodeSilent, 2_400)));
     }
@@ -291,12 +291,12 @@ mod tests {
             kept_at_ms: AT_MS - 900,
             until_ms: AT_MS,
         });
-        assert_eq!(found(loss(Cause::Closed), orderly_end), None);
+        assert_eq!(found(loss(Cause::Closed), &orderly_end), None);
         let pause = seen(Silence::Open {
             kept_at_ms: AT_MS - 2_900,
             until_ms: AT_MS,
         });
-        assert_eq!(found(released, pause.clone()), Some((NodeSilent, 2_300)));
+        assert_eq!(found(released, &pause), Some((NodeSilent, 2_300)));
         let after_outage = Evidence {
             follows_servers_outage: true,
             ..pause
@@ -319,12 +319,12 @@ mod tests {
             (&fails, 1_000, (DatabaseFailing, 3_000)),
             ("it lags", 1_000, (AgentGaveUp, 0)),
         ] {
-            assert_eq!(found(released, reported(problem, ago_ms)), Some(expected));
+            assert_eq!(found(released, &reported(problem, ago_ms)), Some(expected));
         }
         let switch = Loss {
             was_draining: true,
             ..released
         };
-        assert_eq!(found(switch, reported(&stopped, 0)), None);
+        assert_eq!(found(switch, &reported(&stopped, 0)), None);
     }
 }
