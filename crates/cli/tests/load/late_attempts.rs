@@ -23,6 +23,7 @@ fn deletion(id: u128, group: &str) -> DeleteGroup {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes: `cargo test --workspace --test load late_attempts -- --ignored`"]
 async fn an_attempt_that_a_proxy_held_through_a_flood_is_not_applied_again() {
     let cluster = Cluster::single();
     let api = ApiClient::lazy(&cluster.endpoint(0), &ConnectOptions::default()).unwrap();
