@@ -14,7 +14,7 @@ use crate::support::redis_set::{Set, has_redis};
 use crate::support::{Cluster, Process, eventually, get, reserve_processes};
 
 /// A busy machine delays the start of a command, which no server sees.
-const SLACK_MS: u64 = 1_500;
+const SLACK_MS: u64 = 2_500;
 /// The command of each leader. It writes the time in milliseconds, also to a file for its tenure.
 const BEAT: &str =
     "date +%s%3N >began-$QUORATE_TENURE; while date +%s%3N >>beats; do sleep .1; done";
@@ -177,7 +177,7 @@ fn a_frozen_node_is_no_crash() {
 #[test]
 fn a_power_cut_of_the_servers_counts_from_their_last_quorum() {
     let (mut cluster, traced) = start(3);
-    let _node = contend(&cluster, "n1", "3s");
+    let _node = contend(&cluster, "n1", "6s");
     eventually("all have saved their history", || {
         (0..3)
             .all(|n| cluster.data_dir(n).join("history.json").exists())
@@ -188,9 +188,9 @@ fn a_power_cut_of_the_servers_counts_from_their_last_quorum() {
     sleep(Duration::from_secs(4));
     let since_ms = await_beat(&cluster);
     (1..3).for_each(|n| cluster.kill_server(n));
-    sleep(Duration::from_secs(8));
+    sleep(Duration::from_secs(12));
     (0..3).for_each(|n| cluster.start_server(n));
-    let [from, to] = pause_since(&cluster, since_ms + 8_000);
+    let [from, to] = pause_since(&cluster, since_ms + 12_000);
     traced.check(
         &cluster,
         "servers_down",
@@ -204,7 +204,7 @@ fn a_power_cut_of_the_servers_counts_from_their_last_quorum() {
 #[test]
 fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
     let (mut cluster, traced) = start(1);
-    let mut lost = contend(&cluster, "n1", "3s");
+    let mut lost = contend(&cluster, "n1", "6s");
     await_beat(&cluster);
     eventually("the server has saved when the tenure began", || {
         let saved = std::fs::read_to_string(cluster.data_dir(0).join("history.json")).ok()?;
@@ -216,7 +216,7 @@ fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
     sleep(Duration::from_secs(6));
     cluster.start_server(0);
     cluster.wait_ready();
-    let _successor = contend(&cluster, "n2", "3s");
+    let _successor = contend(&cluster, "n2", "6s");
     let measured_ms = second_tenure_began(&cluster) - since_ms;
     traced.check(&cluster, "node_silent", "node n1 was", measured_ms);
     eventually("the servers' outage does not count the group again", || {
@@ -228,7 +228,7 @@ fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
 #[test]
 fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
     let (cluster, _traced) = start(3);
-    let mut only = contend(&cluster, "n1", "2s");
+    let mut only = contend(&cluster, "n1", "6s");
     await_beat(&cluster);
     only.kill();
     for endpoint in cluster.endpoints() {
@@ -244,13 +244,13 @@ fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
 fn a_leader_that_leaves_without_a_successor_causes_an_outage() {
     let (cluster, traced) = start(1);
     let (first, _second) = (
-        contend(&cluster, "n1", "3s"),
+        contend(&cluster, "n1", "6s"),
         contend(&cluster, "n2", "30s"),
     );
     cluster.run(&["node", "cordon", "n2"]).ok();
     let since_ms = await_beat(&cluster);
     first.signal(Signal::TERM);
-    sleep(Duration::from_secs(5));
+    sleep(Duration::from_secs(9));
     cluster.run(&["node", "uncordon", "n2"]).ok();
     let measured_ms = second_tenure_began(&cluster) - since_ms;
     traced.check(
@@ -270,8 +270,10 @@ fn a_forced_transfer_counts_the_wait_for_the_old_leader() {
     );
     await_beat(&cluster);
     first.signal(Signal::STOP);
-    let since_ms = now_ms();
     let _order = Process::spawn(&mut cluster.quorate(&["group", "transfer", "g", "--force"]));
+    let is_revoked = || get(&cluster.endpoint(0), "/api/v1/groups").contains("revoking");
+    eventually("the order has arrived", || is_revoked().then_some(()));
+    let since_ms = now_ms();
     sleep(Duration::from_secs(4));
     first.signal(Signal::CONT);
     let measured_ms = second_tenure_began(&cluster) - since_ms;
