@@ -3,9 +3,34 @@
 use quorate_coord::{AuditCommand, Command, NameCommand};
 use quorate_keys::MemberKey;
 use quorate_record::Endorsement;
-use quorate_types::{LogIndex, Outage, OutageCause, OutageId, Principal, ReplicaId, SessionKey, TraceId, WallTime};
+use quorate_types::{
+    Cause, LogIndex, Outage, OutageCause, OutageId, Principal, ReplicaId, SessionKey, TraceId,
+    WallTime,
+};
 
 use crate::input::Input;
+
+const ENDINGS: [Cause; 16] = {
+    use Cause::*;
+    [
+        Elected,
+        Polled,
+        Ready,
+        Released,
+        Expired,
+        Closed,
+        Ordered,
+        WaitedOut,
+        Overdue,
+        Failed,
+        Aborted,
+        Rebalanced,
+        Withdrawn,
+        Deleted,
+        SessionRevoked,
+        Deposed,
+    ]
+};
 
 fn outage(session: SessionKey, input: &mut Input<'_>) -> Outage {
     Outage {
@@ -17,7 +42,7 @@ fn outage(session: SessionKey, input: &mut Input<'_>) -> Outage {
         cause: OutageCause::ALL[usize::from(input.u8()) % OutageCause::ALL.len()],
         detail: input.text(),
         node: None,
-        ending: None,
+        ending: ENDINGS.get(usize::from(input.u8()) % 17).copied(),
         began_ms: WallTime(input.below(4)),
         servers_down_ms: input.below(4),
         groups: input.below(3),
