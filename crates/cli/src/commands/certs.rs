@@ -221,7 +221,7 @@ fn file_names(names: &[&str]) -> String {
     output::join(files, ", ")
 }
 
-/// Parses a name that becomes a common name and the name of two files.
+/// Parses a server's or user's name. It becomes the common name, `NAME.pem` and `NAME.key`.
 fn name(text: &str) -> Result<String, String> {
     Principal::new(text).map_err(|error| error.to_string())?;
     if text.len() > NAME_BYTES_MAX {

@@ -21,7 +21,7 @@ pub(crate) struct Minute {
     latency_p99_ms: Option<f64>,
     /// The groups that lost their leader unplanned.
     failovers: u64,
-    /// The time in which a group had no leader, or the servers no quorum.
+    /// Time in which a group had no leader or the servers had no quorum.
     leaderless_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Tells from a server's evidence why a node lost its tenures, and when it stopped serving
+//! Infers why a node lost its tenures, and when it stopped serving
 //! (docs/internals/outages.md#causes). Times are Unix milliseconds.
 
 use quorate_types::{Cause, FencingToken, NodeHealth, OutageCause};

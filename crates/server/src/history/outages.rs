@@ -1,4 +1,4 @@
-//! Has one server record each outage through the log, and counts, logs and traces what was recorded
+//! Proposes measured outages to the log, and turns recorded ones into metrics, log lines and spans
 //! (docs/internals/outages.md#one-record).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -51,7 +51,7 @@ impl Knowledge {
 /// What this server has measured.
 pub(super) enum Measured {
     Outage(Box<Outage>),
-    /// It counts as one unless a server that knows more records an outage.
+    /// Counted as a handover, unless a server that knows more records an outage.
     Handover(Box<Handover>),
 }
 
@@ -71,7 +71,8 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    /// Removes what a record has made needless. A first record leaves a last one waiting.
+    /// Drops the queued measurement of an outage that was recorded. A preliminary record does not
+    /// drop a final measurement.
     fn remove(&mut self, id: OutageId, is_over: bool) {
         let is_first =
             |measured: &Measured| matches!(measured, Measured::Outage(it) if !it.is_over);
@@ -212,7 +213,7 @@ fn without_failover(state: &State, node: &NodeName, trouble: &Trouble) -> Option
     // A single failed question to the database stops no client.
     let has_stopped = trouble.cause != OutageCause::NodeUnhealthy && length_ms >= session.ttl_ms;
     has_stopped.then(|| Outage {
-        // All servers agree on it while the trouble lasts.
+        // The token gives all servers the same id while the outage lasts.
         id: OutageId {
             index: LogIndex(tenure.token.0),
             session: Some(session.key.id),
@@ -236,7 +237,7 @@ fn without_failover(state: &State, node: &NodeName, trouble: &Trouble) -> Option
 /// A node's trouble is over.
 pub(super) fn on_recovery(api: &ApiState, state: &State, node: &NodeName, trouble: &Trouble) {
     if let Some(mut outage) = without_failover(state, node, trouble).filter(|_| leads(api)) {
-        // One tenure can have several.
+        // One tenure can have several outages, so its token is no unique id.
         outage.id.index = state.applied().0;
         outage.trace = made_up_trace(api, outage.id.index);
         (api.history).enqueue(

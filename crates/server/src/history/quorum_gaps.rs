@@ -18,14 +18,14 @@ use crate::context::CallContext;
 
 /// On average, a quorum is lost half an interval after its last confirmation.
 const HALF_INTERVAL_MS: u64 = 500;
-/// A shorter gap may be an election, and the timing of the confirmations.
+/// Shorter gaps are ignored: an ordinary election can cause one.
 const GAP_MS_MIN: u64 = 1_500;
 /// How long other servers get to catch up before an announcement, and then to correct it.
 const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 const CORRECTION_TIME: Duration = Duration::from_millis(1_500);
-/// A server that begins to lead within so many times `CATCH_UP_TIME` announces its gap.
+/// How often a server checks whether it leads, and so has to announce its gap.
 const ANNOUNCEMENT_TRIES: usize = 6;
-/// A later announcement is about another gap.
+/// Announcements within this time are about the same gap.
 const EXCHANGE_MS: u64 = 2_000;
 /// The record does not wait for the expiry of a longer session.
 const AWAITED_TTL_MS_MAX: u64 = 30_000;

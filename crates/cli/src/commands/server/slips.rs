@@ -1,4 +1,4 @@
-//! Where a server's settings come from, and the mistakes in them with which it still starts.
+//! Reads a server's settings, and finds mistakes that are worth a warning but allow a start.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
