@@ -41,9 +41,9 @@ pub struct TimingBounds {
     pub heartbeat_min: Duration,
     /// The longest heartbeat interval.
     pub heartbeat_max: Duration,
-    /// The shortest detection timeout.
+    /// The shortest election timeout.
     pub detection_min: Duration,
-    /// The longest detection timeout.
+    /// The longest election timeout.
     pub detection_max: Duration,
 }
 
@@ -66,7 +66,7 @@ impl TimingBounds {
         );
         assert!(
             !self.heartbeat_min.is_zero() && self.heartbeat_min * 2 <= self.detection_min,
-            "heartbeats every {:?} cannot keep a detection timeout of {:?} from expiring",
+            "heartbeats every {:?} cannot keep an election timeout of {:?} from expiring",
             self.heartbeat_min,
             self.detection_min
         );
@@ -81,7 +81,7 @@ impl Timing {
         );
         assert!(
             self.heartbeat_interval < self.detection_timeout,
-            "heartbeats every {:?} cannot keep a detection timeout of {:?} from expiring",
+            "heartbeats every {:?} cannot keep an election timeout of {:?} from expiring",
             self.heartbeat_interval,
             self.detection_timeout
         );
@@ -167,12 +167,12 @@ pub enum TransferError {
         to: ReplicaId,
     },
     /// Name another replica, or bring it back first.
-    #[error("transfer to {to}: it has not answered within the detection timeout")]
+    #[error("transfer to {to}: it has not answered within the election timeout")]
     Silent {
         /// The replica named.
         to: ReplicaId,
     },
     /// Try again once another voter answers.
-    #[error("transfer: no other voter has answered within the detection timeout")]
+    #[error("transfer: no other voter has answered within the election timeout")]
     NoTarget,
 }

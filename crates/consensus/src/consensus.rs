@@ -121,7 +121,7 @@ pub(crate) struct Timing {
     pub(crate) pace: Arc<Pace>,
     /// How late this replica's own steps recently were, at worst.
     pub(crate) stall: Duration,
-    /// The least detection timeout it asks for, and until when: it was deposed while healthy.
+    /// The least election timeout it asks for, and until when: it was deposed while healthy.
     pub(crate) floor: Option<(Duration, Time)>,
 }
 

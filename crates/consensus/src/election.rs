@@ -424,7 +424,7 @@ impl<C: Payload> Consensus<C> {
     }
 
     /// How long a silent leader is believed alive when another voter wants to replace it: the
-    /// shortest detection timeout of all. Voters far from the leader stand later themselves, but
+    /// shortest election timeout of all. Voters far from the leader stand later themselves, but
     /// believe those near it.
     pub(crate) fn patience(&self) -> Duration {
         self.timing.pace.detection_timeout_min(self.config.timing)

@@ -42,7 +42,7 @@ pub(crate) struct Leading {
     pub(crate) is_second_chance: bool,
     /// The longest time that a commit quorum recently took to answer.
     pub(crate) peak: Duration,
-    /// The shortest detection timeout that the voters know of.
+    /// The shortest election timeout that the voters know of.
     pub(crate) patience: Duration,
     /// The heartbeat interval in use. It grows only when the voters know of it.
     pub(crate) interval: Duration,
@@ -369,7 +369,7 @@ impl<C: Payload> Consensus<C> {
         }
     }
 
-    /// The least detection timeout that this replica asks for, if it was recently deposed while
+    /// The least election timeout that this replica asks for, if it was recently deposed while
     /// healthy.
     pub(crate) fn floor(&self, now: Time) -> Duration {
         match self.timing.floor {
@@ -378,7 +378,7 @@ impl<C: Payload> Consensus<C> {
         }
     }
 
-    /// The longest detection timeout of the voters. A peer that is silent for this long counts as
+    /// The longest election timeout of the voters. A peer that is silent for this long counts as
     /// lost.
     pub(crate) fn window(&self) -> Duration {
         self.timing.pace.detection_timeout_max(self.config.timing)
@@ -393,7 +393,7 @@ impl<C: Payload> Consensus<C> {
             .commit_quorum_reached(|peer| if peer == id { now } else { answered(peer) })
     }
 
-    /// Whether a commit quorum has answered a heartbeat sent within the shortest detection timeout.
+    /// Whether a commit quorum has answered a heartbeat sent within the shortest election timeout.
     /// If not, this leader stood still or was cut off, and was rightly replaced.
     pub(crate) fn reaches_quorum(&self, now: Time) -> bool {
         let Some(leading) = &self.leading else {

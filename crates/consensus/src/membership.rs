@@ -23,7 +23,7 @@ pub const MEMBERS_MAX: usize = 32;
 /// A learner that lacks more entries is not promoted. This many can be sent within a round trip or
 /// two.
 pub const PROMOTE_LAG_MAX: u64 = 1_000;
-/// For how many detection timeouts a removed member still receives messages, to learn of its
+/// For how many election timeouts a removed member still receives messages, to learn of its
 /// removal.
 const FAREWELL_TIMEOUTS: u32 = 8;
 
@@ -719,7 +719,7 @@ impl<C: Payload> Consensus<C> {
                 .any(|configuration| configuration.may_lead(self.config.id))
     }
 
-    /// Whether a voter has answered within a detection timeout. True for this replica.
+    /// Whether a voter has answered within an election timeout. True for this replica.
     pub(crate) fn heard(&self, now: Time) -> impl Fn(ReplicaId) -> bool {
         let timeout = self.window();
         move |id| {

@@ -22,7 +22,7 @@ pub struct Echo {
     pub sent_at: Time,
     /// The version of the responder's pace.
     pub pace: u64,
-    /// The least detection timeout that the responder asks for, if it was recently deposed while
+    /// The least election timeout that the responder asks for, if it was recently deposed while
     /// healthy.
     pub floor: Duration,
 }

@@ -21,7 +21,7 @@ const SAMPLES_MIN: u32 = 16;
 const LOWER_EVERY: Duration = Duration::from_millis(500);
 /// Smaller changes are not sent.
 const CHANGE_MIN_PERCENT: u32 = 10;
-/// The least distance between ranks if the detection timeout leaves room: two round trips and two
+/// The least distance between ranks if the election timeout leaves room: two round trips and two
 /// syncs of a fair disk.
 const GAP_MIN: Duration = Duration::from_millis(50);
 /// How many unanswered probes are remembered per voter.
@@ -73,7 +73,7 @@ impl Estimate {
         self.loss_ppm = (self.loss_ppm * 31 + ppm) / 32;
     }
 
-    /// How many heartbeats must fit into a detection timeout, so that losing all of them is rarer
+    /// How many heartbeats must fit into an election timeout, so that losing all of them is rarer
     /// than one in a million.
     fn heartbeats(&self) -> u32 {
         match self.loss_ppm {
@@ -185,7 +185,7 @@ impl Pace {
             .map_or(initial.detection_timeout, |voter| voter.detection_timeout)
     }
 
-    /// The longest detection timeout, which limits check-quorum.
+    /// The longest election timeout, which limits check-quorum.
     pub(crate) fn detection_timeout_max(&self, initial: Timing) -> Duration {
         let timeouts = self.voters.values().map(|voter| voter.detection_timeout);
         timeouts.max().unwrap_or(initial.detection_timeout)
@@ -198,14 +198,14 @@ impl Pace {
         own.map(|estimate| estimate.peak).max().unwrap_or_default()
     }
 
-    /// The shortest detection timeout: how long a silent leader is believed alive when other voters
+    /// The shortest election timeout: how long a silent leader is believed alive when other voters
     /// want to replace it.
     pub(crate) fn detection_timeout_min(&self, initial: Timing) -> Duration {
         let timeouts = self.voters.values().map(|voter| voter.detection_timeout);
         timeouts.min().unwrap_or(initial.detection_timeout)
     }
 
-    /// How long after its detection timeout `id` stands. Voters outside the succession stand last.
+    /// How long after its election timeout `id` stands. Voters outside the succession stand last.
     pub(crate) fn delay_of(&self, id: ReplicaId) -> Duration {
         let rank = self.succession.iter().position(|voter| *voter == id);
         let rank = rank.unwrap_or(self.succession.len());
@@ -213,7 +213,7 @@ impl Pace {
     }
 }
 
-/// All ranks stand within one detection timeout.
+/// All ranks stand within one election timeout.
 fn widest_gap(detection_timeout: Duration, voters: usize) -> Duration {
     let others = u32::try_from(voters.saturating_sub(1)).unwrap_or(u32::MAX);
     detection_timeout / others.max(1)
@@ -227,7 +227,7 @@ pub(crate) struct Meter {
     pub(crate) answered: Time,
     /// When the unanswered probes were sent, oldest first.
     outstanding: VecDeque<Time>,
-    /// The least detection timeout that the peer asks for.
+    /// The least election timeout that the peer asks for.
     pub(crate) floor: Duration,
     /// The newest pace that the peer has acknowledged.
     pub(crate) acked: u64,
@@ -301,7 +301,7 @@ pub(crate) struct Circumstances<'a> {
     pub(crate) stall: Duration,
     /// The longest time that a commit quorum recently took to answer.
     pub(crate) peak: Duration,
-    /// The least detection timeout that the leader itself asks for.
+    /// The least election timeout that the leader itself asks for.
     pub(crate) floor: Duration,
     pub(crate) succession: Vec<ReplicaId>,
     /// Whether timeouts may fall now.

@@ -11,7 +11,7 @@ use crate::{
     AppendOutcome, Consensus, Echo, Entry, LogPosition, Message, Output, Payload, RoundId,
 };
 
-/// A peer counts as dead after a silence of this many of the shortest detection timeouts. Shorter
+/// A peer counts as dead after a silence of this many of the shortest election timeouts. Shorter
 /// delays are measured, so that timeouts grow if the network is sometimes slow.
 pub(crate) const DEAD_TIMEOUTS: u32 = 2;
 /// Minimum time between heartbeats that only announce a commit to a peer.

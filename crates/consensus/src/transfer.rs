@@ -49,7 +49,7 @@ pub(crate) struct Applying {
 impl<C: Payload> Consensus<C> {
     /// Hands leadership to `to`, or to the best voter that is nearly caught up. Proposals are
     /// refused until the target takes over, reported by [`Output::RoleChanged`], or until this
-    /// replica gives up after a detection timeout and leads on. That time begins once this replica
+    /// replica gives up after an election timeout and leads on. That time begins once this replica
     /// is [not busy](Self::note_apply), and grows with [slow commits](Self::note_commit_time).
     ///
     /// # Errors

@@ -61,10 +61,10 @@ pub(crate) enum Bound {
     Ms(u64),
     /// As [`Self::Ms`], but for every run instead of the median.
     EachMs(u64),
-    /// A multiple of the detection timeout in force.
+    /// A multiple of the election timeout in force.
     Detections(u32),
     /// What `quorate member plan` predicted just before for the loss of the leader's region, and at
-    /// most this multiple of the detection timeout.
+    /// most this multiple of the election timeout.
     Predicted(u32),
     /// No pause is too long, but there must be no election.
     NoElection,
@@ -302,11 +302,11 @@ pub(crate) fn list() {
             Bound::Ms(ms) => format!("writes stop for at most {ms} ms"),
             Bound::EachMs(ms) => format!("writes stop for at most {ms} ms by each fault"),
             Bound::Detections(count) => {
-                format!("writes stop for at most {count} detection timeouts")
+                format!("writes stop for at most {count} election timeouts")
             }
             Bound::Predicted(count) => {
                 format!(
-                    "writes stop for at most what `member plan` predicted, and {count} detection timeouts"
+                    "writes stop for at most what `member plan` predicted, and {count} election timeouts"
                 )
             }
             Bound::NoElection => "no election".to_owned(),

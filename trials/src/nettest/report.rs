@@ -8,7 +8,7 @@ use super::case::{Bound, Case, Fault, HEAL_MAX, HEAL_ROUND_TRIPS, Partition};
 use super::options::Options;
 use super::trial::{Measured, Run};
 
-/// Used if no detection timeout was reported: the shortest that our servers choose by default.
+/// Used if no election timeout was reported: the shortest that our servers choose by default.
 const DETECTION_CONFIGURED: Duration = Duration::from_millis(200);
 /// The bound of `--smoke`, which runs on machines of unknown speed.
 const SMOKE_MAX: Duration = Duration::from_secs(5);

@@ -60,7 +60,7 @@ pub(crate) struct Run {
 #[derive(Debug, Default)]
 pub(crate) struct Measured {
     pub(crate) runs: Vec<Run>,
-    /// The detection timeout in force before each fault, if the program reports it.
+    /// The election timeout in force before each fault, if the program reports it.
     pub(crate) detections: Vec<Duration>,
     /// The pause predicted by `quorate member plan` before each fault.
     pub(crate) predictions: Vec<Duration>,
@@ -244,7 +244,7 @@ impl<'a> Bench<'a> {
             .map(Some)
     }
 
-    /// The largest detection timeout in force on our servers.
+    /// The largest election timeout in force on our servers.
     fn detection(&self) -> Option<Duration> {
         let status = self.ask(&["status"]).ok()??;
         largest(&status, "detection_timeout_us").map(|us| Duration::from_secs_f64(us / 1e6))

@@ -120,7 +120,7 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
 
 #[test]
 fn crashes_without_pauses_allow_a_shorter_ttl() {
-    // The advised TTL is at least four detection timeouts.
+    // The advised TTL is at least four election timeouts.
     let cluster = Cluster::start_timed();
     let names = Vec::from_iter((0..15).map(|it| format!("n{it}")));
     let mut nodes = Vec::from_iter(names.iter().map(|it| node(&cluster, it, "15s")));

@@ -104,7 +104,7 @@ pub struct TimingFile {
     pub heartbeat_min_ms: Option<u64>,
     /// The longest. Default: 500.
     pub heartbeat_max_ms: Option<u64>,
-    /// The shortest detection timeout. Default: 200.
+    /// The shortest election timeout. Default: 200.
     pub detection_min_ms: Option<u64>,
     /// The longest. Default: 5000.
     pub detection_max_ms: Option<u64>,

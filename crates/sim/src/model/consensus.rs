@@ -99,7 +99,7 @@ pub enum Action {
     Deliver(Arc<Letter>),
     /// A message arrives, and stays pending.
     DeliverOneCopy(Arc<Letter>),
-    /// A message arrives after its receiver has not heard from its leader for a detection timeout.
+    /// A message arrives after its receiver has not heard from its leader for an election timeout.
     DeliverLate(Arc<Letter>),
     /// A server's oldest pending write becomes durable.
     Persist(usize),

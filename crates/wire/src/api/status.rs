@@ -321,9 +321,9 @@ pub struct BackboneTiming {
     pub succession: Vec<ReplicaId>,
     /// The timing of each voter.
     pub voters: Vec<VoterTiming>,
-    /// The configured minimum of detection timeouts, in microseconds.
+    /// The configured minimum of election timeouts, in microseconds.
     pub detection_min_us: u64,
-    /// The configured maximum of detection timeouts, in microseconds.
+    /// The configured maximum of election timeouts, in microseconds.
     pub detection_max_us: u64,
 }
 

@@ -24,7 +24,7 @@ impl Payload for Word {
     }
 }
 
-/// Heartbeats take no time that matters, and detection timeouts are so long that they only pass
+/// Heartbeats take no time that matters, and election timeouts are so long that they only pass
 /// when an action says so.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 /// See [`HEARTBEAT`].
