@@ -425,6 +425,15 @@ groups:
           runbook_url: "{{ or $externalLabels.quorate_docs `file:///usr/share/doc/quorate/docs` }}\
             /guides/runbook-databases.md#quoratedatabaseonpromises"
 
+      - alert: QuorateDatabaseFull
+        expr: quorate_database_full == 1 and quorate_database_primary == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The primary of {{ $labels.set }} has reached maxmemory, and refuses writes."
+          runbook_url: "{{ or $externalLabels.quorate_docs `file:///usr/share/doc/quorate/docs` }}\
+            /guides/runbook-databases.md#quoratedatabasefull"
+
       - alert: QuorateDatabaseLoginFails
         expr: quorate_database_login_fails == 1
         for: 5m

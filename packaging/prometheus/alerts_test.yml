@@ -121,6 +121,18 @@ tests:
         expr: *firing
         exp_samples: [{labels: '{alertname="QuorateDatabaseNoPrimary"}', value: 1}]
 
+  - name: a full Redis pages once, for its primary
+    interval: 1m
+    input_series:
+      - {series: 'quorate_database_full{instance="a1", set="db"}', values: 1x5}
+      - {series: 'quorate_database_full{instance="a2", set="db"}', values: 1x5}
+      - {series: 'quorate_database_primary{instance="a1", set="db"}', values: 1x5}
+      - {series: 'quorate_database_primary{instance="a2", set="db"}', values: 0x5}
+    promql_expr_test:
+      - eval_time: 3m
+        expr: *firing
+        exp_samples: [{labels: '{alertname="QuorateDatabaseFull", instance="a1"}', value: 1}]
+
   - name: a host of `redis run` is one target with a server and an agent
     interval: 1m
     input_series:

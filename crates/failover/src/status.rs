@@ -171,6 +171,9 @@ pub struct View {
 pub(crate) const NOT_IN_SYNC: &str = "it is not in sync with a primary";
 
 impl Status {
+    /// The warning of a Redis at its memory limit. A failover would not help, since the replicas
+    /// have the same data.
+    pub const IS_FULL: &str = "its Redis has reached `maxmemory`, and refuses writes; delete keys, or raise the limit on all instances";
     /// The only problem of a spare: a healthy database that its set does not need.
     pub const NO_REPLICA: &str = "the servers have given it no replica";
     /// The problem of a database that is parked for another one's data, and bound by no promise.

@@ -1,8 +1,8 @@
 //! The driver for Redis 7 and later, and Valkey.
 
+pub(super) mod checkup;
 mod commands;
 mod info;
-pub(super) mod logins;
 pub(super) mod merge;
 pub(super) mod process;
 mod selection;

@@ -24,7 +24,7 @@ use super::driver::Driver;
 use super::host::this_host;
 use super::hosting::{GroupAnswer, Hosting, Input, read_group};
 use super::peers::{Asked, Peer};
-use super::redis::{logins, process};
+use super::redis::{checkup, process};
 use super::state_file::StateFile;
 use super::{
     FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, WINNER_LABEL, setting, shard_of,
@@ -47,7 +47,7 @@ struct Inputs {
     /// The database's process, and when that was last looked at.
     process: (watch::Receiver<Option<u32>>, Time),
     /// Which of the database's passwords does not work.
-    login_warning: watch::Receiver<Option<String>>,
+    redis_warning: watch::Receiver<Option<String>>,
 }
 
 /// The other agents.
@@ -176,9 +176,13 @@ impl Runner {
         };
         let (driver, pid) = Driver::new(database, node.clone(), handle.clone());
         tasks.spawn(driver.run(saver, to_drive, result));
-        let (warning, login_warning) = watch::channel(None);
+        let (warning, redis_warning) = watch::channel(None);
         if let Some(redis) = database.redis.clone() {
-            tasks.spawn(logins::check_forever(redis, published.subscribe(), warning));
+            tasks.spawn(checkup::check_forever(
+                redis,
+                published.subscribe(),
+                warning,
+            ));
         }
         tasks.spawn(super::lag::report_forever(
             client.clone(),
@@ -205,7 +209,7 @@ impl Runner {
                 questions,
                 groups,
                 process: (pid, Time::ZERO),
-                login_warning,
+                redis_warning,
             },
             peers: Peers {
                 login: port.login(),
@@ -305,7 +309,7 @@ impl Runner {
     fn warning(&self) -> Option<String> {
         let own =
             "the servers refuse the agent's login; correct `login.password`, and reload the agent";
-        let database = self.inputs.login_warning.borrow().clone();
+        let database = self.inputs.redis_warning.borrow().clone();
         database.or_else(|| self.backbone.refuses_login.then(|| own.into()))
     }
 

@@ -11,7 +11,7 @@ use crate::database::{Handle, Published};
 /// A gauge's name after `quorate_database_`, its help, and its value.
 type Gauge = (&'static str, &'static str, fn(&Published) -> u64);
 
-const GAUGES: [Gauge; 12] = [
+const GAUGES: [Gauge; 13] = [
     ("up", "1 while the database answers", |it| {
         it.view.own.role.is_some().into()
     }),
@@ -67,10 +67,17 @@ const GAUGES: [Gauge; 12] = [
     (
         "login_fails",
         "1 while one of its passwords is refused",
-        |it| it.view.own.warning.is_some().into(),
+        |it| (it.view.own.warning.is_some() && !is_full(it)).into(),
     ),
+    ("full", "1 while it has reached its memory limit", |it| {
+        is_full(it).into()
+    }),
     ("lag_bytes", "How far it is behind the primary", lag),
 ];
+
+fn is_full(published: &Published) -> bool {
+    published.view.own.warning.as_deref() == Some(Status::IS_FULL)
+}
 
 fn lag(published: &Published) -> u64 {
     let primary = published.view.peers.iter().find(|it| it.serving.is_some());

@@ -230,6 +230,22 @@ fn primary_goes_on_while_restored_servers_wait() {
 }
 
 #[test]
+fn a_full_redis_is_named_and_keeps_its_role() {
+    if !has_redis() {
+        return;
+    }
+    let set = Set::started(3);
+    set.redis(0, &["config", "set", "maxmemory", "1"]);
+    eventually("the status warns", || {
+        let status = set.run(&["status", "db"]);
+        let text = status.out + &status.err;
+        text.contains("has reached `maxmemory`").then_some(())
+    });
+    set.redis(0, &["config", "set", "maxmemory", "0"]);
+    assert_eq!(set.wait_well(), 0);
+}
+
+#[test]
 fn older_instance_takes_over_from_a_newer_one() {
     let Some(newer) = std::env::var_os("REDIS_NEWER").filter(|_| has_redis()) else {
         return eprintln!("SKIPPED: REDIS_NEWER names no server that is newer than redis-server");

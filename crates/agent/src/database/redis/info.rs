@@ -25,6 +25,13 @@ impl Info {
             .filter_map(|it| it.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok())
     }
 
+    /// Whether the section `memory` shows that writes are refused.
+    pub(super) fn is_full(&self) -> bool {
+        let bytes = |name| self.number(name).unwrap_or(0);
+        let used = bytes("used_memory").saturating_sub(bytes("mem_not_counted_for_evict"));
+        self.text("maxmemory_policy") == "noeviction" && (1..used).contains(&bytes("maxmemory"))
+    }
+
     pub(super) fn is_loading(&self) -> bool {
         self.text("loading") == "1" || self.text("async_loading") == "1"
     }

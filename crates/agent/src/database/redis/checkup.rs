@@ -1,12 +1,14 @@
-//! Tries the passwords on new connections. Open ones outlast a change of password, so a wrong one
-//! would otherwise show only in the next failover.
+//! Looks for problems that a failover does not cure: a full Redis, and wrong passwords. Open
+//! connections outlast a change of password, so this uses new ones.
 
 use std::io;
 use std::time::Duration;
 
+use quorate_failover::Status;
 use tokio::sync::watch;
 
 use super::in_time;
+use super::info::Info;
 use crate::database::Published;
 use crate::database::config::RedisConfig;
 use crate::resp::{Cause, Connection, Frame, Login, text_of};
@@ -22,7 +24,7 @@ pub(in crate::database) async fn check_forever(
     loop {
         tokio::time::sleep(INTERVAL).await;
         let source = source(&published.borrow());
-        // Other failures say nothing about passwords.
+        // Other failures show in the node's health.
         if let Ok(found) = in_time(check(&config, source)).await {
             warning.send_replace(found);
         }
@@ -58,6 +60,9 @@ async fn check(config: &RedisConfig, source: Option<String>) -> io::Result<Optio
                 .into(),
         ));
     };
+    if Info(text_of(&own.call(&["INFO", "memory"]).await?)).is_full() {
+        return Ok(Some(Status::IS_FULL.into()));
+    }
     let Some((command, source)) = config.config_command().zip(source) else {
         return Ok(None);
     };
