@@ -256,7 +256,12 @@ impl Config {
             .flat_map(|it| it.others.iter().cloned());
         let remote = port.into_iter().chain(peers).find(|it| is_remote(it));
         let addresses = remote.map(|remote| self.loopback_warnings(&remote));
-        (self.slips.iter().map(Mistake::to_string)).chain(addresses.into_iter().flatten())
+        let clash = (self.sentinel.as_ref())
+            .filter(|it| it.metrics_listen.is_some_and(|at| quorate_settings::share_port(at, it.listen)))
+            .map(|_| "`sentinel.metrics_listen` has the port of `sentinel.listen`; give it one of its own".to_owned());
+        (self.slips.iter().map(Mistake::to_string))
+            .chain(addresses.into_iter().flatten())
+            .chain(clash)
     }
 
     /// What is valid, but probably a mistake. `endpoints` are those of the servers.

@@ -160,7 +160,7 @@ impl Server {
     pub fn check(config: &ServerConfig) -> Result<(), StartError> {
         config.check()?;
         open_ports(config)?
-            .check_expiry(clock::wall())
+            .check(clock::wall())
             .map_err(|(port, source)| StartError::Tls { port, source })
     }
 

@@ -67,6 +67,12 @@ pub enum TlsError {
         /// How many days ago.
         days: u64,
     },
+    /// The certificate's key usage rules out a server.
+    #[error("certificate `{}` is a client's: use one with the key usage serverAuth", path.display())]
+    OfClient {
+        /// The certificate.
+        path: PathBuf,
+    },
     /// The authority cannot be used.
     #[error("use authority `{}`: {why}", path.display())]
     Authority {

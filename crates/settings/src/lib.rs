@@ -13,7 +13,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-pub use reach::Reach;
+pub use reach::{Reach, share_port};
 use review::Review;
 use shape::Shape;
 

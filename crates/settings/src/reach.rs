@@ -1,6 +1,6 @@
 //! From where an address can be used.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// Who can connect to an address that a file announces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,4 +37,11 @@ impl Reach {
     pub fn misleads(self, is_spread: bool) -> bool {
         self == Self::Unspecified || self == Self::Loopback && is_spread
     }
+}
+
+/// Whether two listeners cannot both be opened.
+#[must_use]
+pub fn share_port(one: SocketAddr, other: SocketAddr) -> bool {
+    let is_any = one.ip().is_unspecified() || other.ip().is_unspecified();
+    one.port() != 0 && one.port() == other.port() && (is_any || one.ip() == other.ip())
 }

@@ -131,6 +131,16 @@ fn files_are_private_and_replaced_only_with_yes() {
 }
 
 #[test]
+fn the_check_of_a_server_refuses_a_certificate_of_a_client() {
+    let cluster = Cluster::of(1);
+    let dir = cluster.directory();
+    create(dir, "--client ada").ok();
+    let mut check = cluster.server_command(0);
+    check.args(["--client-tls-cert=ada.pem", "--client-tls-key=ada.key"]);
+    run(check.arg("--check-config").current_dir(dir)).fails(1, "`ada.pem` is a client's");
+}
+
+#[test]
 fn the_ca_of_another_tool_signs_until_it_expires() {
     let directory = tempfile::tempdir().unwrap();
     let dir = directory.path();

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use crate::support::certificates::Authority;
 use crate::support::{Cluster, Process, Said, eventually, quorate, run};
@@ -67,6 +68,21 @@ fn the_check_of_a_server_names_the_line_of_a_mistake() {
 }
 
 #[test]
+fn a_file_that_was_copied_from_another_host_is_warned_of() {
+    let mut command = Command::new("unshare");
+    let script = "ip address add 10.0.0.2/32 dev lo && exec \"$@\"";
+    command.args(["-n", "sh", "-c", script, "sh"]);
+    if !command.status().is_ok_and(|it| it.success()) {
+        eprintln!("SKIPPED: cannot make a network namespace");
+        return;
+    }
+    command.arg(quorate().get_program());
+    command.args(["server", "--check-config", "--name=s1", "--data-dir=data"]);
+    let said = run(command.arg("--initial-cluster=s1=10.0.0.1,s2=10.0.0.2"));
+    assert!(said.err.contains("the address of member `s2`"), "{said:?}");
+}
+
+#[test]
 fn services_start_in_spite_of_a_slip_and_warn_of_it() {
     let cluster = Cluster::of(1);
     let path = |name| cluster.directory().join(name);
@@ -107,6 +123,9 @@ fn the_check_of_an_agent_names_the_line_of_a_mistake() {
     check(host, host, "ttl = 3").fails(2, "line 7: `databases.c.ttl`: a duration needs a unit");
     check(host, host, "ttl = 'x'").fails(2, "line 5: `databases.c`: `ttl`: `x` is not a time");
     check(host, host, "password = 'x'").fails(2, "in [databases.NAME.redis]");
+    let text = "node = 'a'\n[sentinel]\nlisten = '127.0.0.1:1'\nmetrics_listen = '0.0.0.0:1'\n\
+                [databases.c]\nredis.address = '127.0.0.1:6379'";
+    with_file(&CHECK_AGENT, text).fails(2, "has the port of `sentinel.listen`");
 }
 
 #[test]

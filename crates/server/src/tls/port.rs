@@ -149,12 +149,16 @@ impl Ports {
         self.client.iter().chain(&self.peer)
     }
 
-    /// Refuses expired certificates.
+    /// Refuses certificates that the other side would refuse: expired ones, and those of clients.
     ///
     /// # Errors
-    /// The port, and which certificate has expired.
-    pub(crate) fn check_expiry(&self, now: WallTime) -> Result<(), (&'static str, TlsError)> {
+    /// The port, and what is wrong with its certificate.
+    pub(crate) fn check(&self, now: WallTime) -> Result<(), (&'static str, TlsError)> {
         for port in self.all() {
+            if port.names().is_only_client {
+                let path = port.files.cert.clone();
+                return Err((port.name, TlsError::OfClient { path }));
+            }
             let checked = port.current.load().check_expiry(&port.files, now);
             checked.map_err(|error| (port.name, error))?;
         }

@@ -3,10 +3,12 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use quorate_server::config::InitialMember;
 use quorate_server::{ConfigFile, ServerConfig};
-use quorate_settings::{Reach, Reader, line_of};
+use quorate_settings::{Reach, Reader, line_of, share_port};
 
 use crate::exit::Failure;
+use crate::host::is_local;
 use crate::input;
 use crate::logging::Filter;
 
@@ -96,13 +98,9 @@ impl Findings {
         let given = listeners
             .iter()
             .filter_map(|(key, address)| Some((*key, (*address)?)));
-        let given = Vec::from_iter(given.filter(|(_, address)| address.port() != 0));
+        let given = Vec::from_iter(given);
         for (place, (key, address)) in given.iter().enumerate() {
-            let collides = |other: &SocketAddr| {
-                let is_any = other.ip().is_unspecified() || address.ip().is_unspecified();
-                other.port() == address.port() && (is_any || other.ip() == address.ip())
-            };
-            if let Some((first, _)) = given[..place].iter().find(|(_, other)| collides(other)) {
+            if let Some((first, _)) = given[..place].iter().find(|it| share_port(it.1, *address)) {
                 let message = format!("`{key}` has the port of `{first}`; give it one of its own");
                 self.slips.push(origin.locate(key, &message));
             }
@@ -133,6 +131,18 @@ impl Findings {
         let Some(own) = (config.initial_cluster.iter()).find(|it| it.name == config.name) else {
             return;
         };
+        let is_here = |member: &&InitialMember| {
+            let address = member.peer_address.parse::<SocketAddr>();
+            address.is_ok_and(|at| !at.ip().is_loopback() && is_local(&at.ip().to_string()))
+        };
+        if let Some(here) = (config.initial_cluster.iter().find(is_here)).filter(|_| !is_here(&own))
+        {
+            let message = format!(
+                "`name` is `{}`, but this host has the address of member `{}`",
+                own.name, here.name
+            );
+            self.doubts.push(origin.locate("name", &message));
+        }
         let client_port = format!(":{}", config.client_listen.port());
         if own.peer_address.ends_with(&client_port)
             && config.peer_listen.port() != config.client_listen.port()
