@@ -28,7 +28,7 @@ use crate::output::{self, Format};
 use sink::Sink;
 
 /// Keys that Quorate's servers write themselves: neither copied nor compared.
-const RESERVED: &[u8] = b"/quorate/";
+pub(super) const RESERVED: &[u8] = b"/quorate/";
 
 const SHOW_EVERY: Duration = Duration::from_secs(2);
 

@@ -182,7 +182,13 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         ));
     }
     let groups = before.tenures;
-    let action = async { Ok(format!("drain node `{name}`, which leads {groups} groups")) };
+    let action = async {
+        let what = format!("drain node `{name}`, which leads {groups} groups");
+        Ok(match led_alone(&client, &name).await? {
+            0 => what,
+            alone => format!("{what}; it keeps {alone} of them until another node contends"),
+        })
+    };
     if !context.proceeds(args.careful, action).await? {
         return Ok(0);
     }
@@ -246,6 +252,19 @@ async fn drain(context: &Context, args: &DrainArgs) -> anyhow::Result<u8> {
         moves,
     };
     context.done(&drained, &sentence)
+}
+
+/// The number of a node's groups that have no other contender.
+async fn led_alone(client: &Client, node: &NodeName) -> anyhow::Result<usize> {
+    let mut count = 0;
+    for prefix in prefixes_to_watch(client, node).await? {
+        let groups = client.list_all_groups(&prefix).await?.groups;
+        let led = groups
+            .iter()
+            .filter(|group| group.state.node.as_ref() == Some(node));
+        count += led.filter(|group| group.contenders == 1).count();
+    }
+    Ok(count)
 }
 
 /// The prefixes of a node's groups, none of which begins with another. A team may watch no others.

@@ -26,7 +26,7 @@ const DRY_RUNS: [(&str, &str); 27] = [
     ("lease revoke LEASE", "its 1 key"),
     ("member drain s3", "would drain"),
     ("member remove s3", "would remove"),
-    ("node drain n1", "leads 1 groups"),
+    ("node drain n1", "leads 1 groups; it keeps 1 of them"),
     ("op abort 1", "undo 1 step (on n1)"),
     ("op cancel 1", "skip 1 step (on n1)"),
     ("op exclude 1 n1", "skip 1 step"),
@@ -147,6 +147,9 @@ fn dry_runs_say_what_would_happen_fail_like_the_command_and_change_nothing() {
             dry.code == real.code && dry.code > 1,
             "{words}: {dry:?} {real:?}"
         );
+    }
+    for flag in ["--dry-run", "--yes"] {
+        ask(&cluster, &format!("kv del / --prefix {flag}")).fails(1, "only the servers write");
     }
 }
 

@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::encoding::Encoding;
 use super::{Pair, RangeArgs, count_of, lease_id};
+use crate::commands::import::RESERVED;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
@@ -133,6 +134,7 @@ impl DelArgs {
         let range = self.range.range(encoding)?;
         let is_single = range.is_single();
         let action = async {
+            refuse_reserved(kv, &range).await?;
             let read = Read::of(range.clone()).keys_only();
             let found = kv.range(read.limit(output::NAMES_SHOWN as u64)).await?;
             let keys = found.kvs.iter().map(|pair| pair.key.escape_ascii());
@@ -170,6 +172,20 @@ impl DelArgs {
             Ok(())
         })
     }
+}
+
+/// Fails like the deletion of a range that includes one of the servers' own keys.
+async fn refuse_reserved(kv: &Kv, range: &KeyRange) -> anyhow::Result<()> {
+    let rest = match range.clone().into_parts() {
+        (key, _) if range.is_single() => KeyRange::key(key),
+        (key, end) => KeyRange::between(key.max(RESERVED.into()), end),
+    };
+    let found = kv.range(Read::of(rest).keys_only().limit(1)).await?;
+    if let Some(pair) = found.kvs.iter().find(|it| it.key.starts_with(RESERVED)) {
+        let key = pair.key.escape_ascii();
+        anyhow::bail!("key `{key}` is read-only: only the servers write keys below /quorate/");
+    }
+    Ok(())
 }
 
 #[derive(Clone, Debug, clap::Args)]
