@@ -136,7 +136,10 @@ impl InitArgs {
         }
         let set = self.set.clone().expect("clap requires one of them");
         let redis = port_table(self.redis_port, self.redis_password.as_ref());
-        let database = Table::from_iter([("redis".into(), redis.into())]);
+        let mut database = toml::toml! {
+            commands.restart.run = ["systemctl", "restart", "redis-server"]
+        };
+        database.insert("redis".into(), redis.into());
         Ok(Settings {
             hosts: Vec::new(),
             imported: None,
