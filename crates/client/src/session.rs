@@ -358,6 +358,9 @@ impl Session {
     /// most 256 bytes without control characters. `quorate why` shows it, and it is kept with the
     /// tenure's history.
     ///
+    /// A holder's report about itself is no vote, and is refused. If the holder then releases the
+    /// group, that is recorded as a crash with this reason, not as a handover.
+    ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use quorate_client::{Client, Error, GroupName, Session};

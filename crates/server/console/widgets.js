@@ -12,7 +12,7 @@ const TONES = [
   ["info", "leader ready replica running clearing returning"],
   [
     "warn",
-    "polling preparing draining cordoned loading planned leaving syncing parked paused undoing saved snapshot unhealthy",
+    "polling preparing draining cordoned loading planned leaving syncing parked paused undoing saved snapshot unhealthy warning",
   ],
   ["bad", "vacant revoking away down failed unsaved"],
 ];

@@ -1,7 +1,7 @@
 //! What this server has seen of failovers, pauses and growth, for `quorate advise` and the console
 //! (docs/internals/outages.md).
 //!
-//! `failovers` and `quorum_gaps` measure outages, `diagnosis` finds their causes, and `outages`
+//! `tracker` and `quorum_gaps` measure outages, `diagnosis` finds their causes, and `outages`
 //! records them through the log. All else stays on this server, and no decision depends on any of
 //! it. Losing its file only delays advice.
 
@@ -9,13 +9,14 @@ mod activity;
 mod dates;
 mod diagnosis;
 mod expiries;
-mod failovers;
+mod failover;
 mod outages;
 mod quorum_gaps;
 mod report;
 mod sampler;
 mod sessions;
 mod timelines;
+mod tracker;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -64,7 +65,7 @@ pub(crate) struct History {
     log_ends: Mutex<VecDeque<LogIndex>>,
     /// The histogram of calls at the start of each of the last minutes.
     calls: Mutex<VecDeque<activity::Reading>>,
-    tracker: Mutex<failovers::Tracker>,
+    tracker: Mutex<tracker::Tracker>,
     /// The last silence of each session that has had a stream to this server.
     silences: Mutex<foldhash::HashMap<SessionId, Silence>>,
     /// The last trouble of each node with an agent.
@@ -323,7 +324,7 @@ impl History {
 }
 
 pub(crate) fn spawn_observers(api: &Arc<ApiState>) {
-    tokio::spawn(failovers::follow_forever(Arc::clone(api)));
+    tokio::spawn(tracker::follow_forever(Arc::clone(api)));
     tokio::spawn(outages::record_forever(Arc::clone(api)));
     tokio::spawn(timelines::follow_health(Arc::clone(api)));
     tokio::spawn(sampler::sample_forever(Arc::clone(api)));

@@ -22,7 +22,7 @@ fn cause(outage: &Outage) -> String {
         OutageCause::NodeCrashed => format!("node {node} crashed"),
         OutageCause::NodeSilent => format!("node {node} was frozen or unreachable"),
         OutageCause::NodeUnhealthy => format!("node {node} was unhealthy"),
-        OutageCause::DatabaseCrashed => format!("the database of {node} crashed"),
+        OutageCause::DatabaseCrashed => format!("the database of {node} crashed or was stopped"),
         OutageCause::DatabaseHung => format!("the database of {node} hung"),
         OutageCause::DatabaseFailing => format!("the database of {node} gave errors"),
         OutageCause::AgentGaveUp => format!("the agent of {node} gave up without a handover"),

@@ -355,8 +355,15 @@ impl ContendArgs {
         match ended {
             Ended::ByItself(code) => {
                 standing.done(&group, code);
+                // A job that runs once leaves its group without a leader anyway.
+                let has_crashed = code != 0 && !self.once;
                 let session = session.clone();
                 partings.spawn(async move {
+                    if has_crashed {
+                        // The servers refuse it as a vote, but take it as the outage's cause.
+                        let reason = format!("its command exited with code {code}");
+                        drop(session.report_faulty(leadership.tenure(), &reason).await);
+                    }
                     // Withdraw first, or this node would be elected again at once.
                     session.withdraw([group]).await?;
                     leadership.release(None).await

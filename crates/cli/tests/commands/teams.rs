@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use crate::support::access::fed;
 use crate::support::audit::recorded;
-use crate::support::{Cluster, Process, Said, eventually, get, quorate, run};
+use crate::support::{Cluster, Process, Said, eventually, get, http, quorate, run};
 
 pub(crate) struct Teams(pub(crate) Cluster);
 
@@ -83,6 +83,36 @@ fn a_session_from_before_gets_an_owner_and_follows_its_roles_group_by_group() {
     teams.shows("why jobs/1", "active, n1 (tenure 1,");
     teams.run("ada", "access grant db node orders/").ok();
     teams.shows("why orders/1", "active, n1");
+}
+
+#[test]
+fn a_team_sees_its_part_of_an_outage_of_many_groups() {
+    let teams = Teams::start();
+    let others = Vec::from_iter((2..30).map(|n| format!("jobs/{n}"))).join(" ");
+    teams.run("ada", &format!("group create {others}")).ok();
+    teams.run("ada", "access enable").ok();
+    let words = format!("contend {others} orders/1 --name n1 --ttl 4s -- sleep 600");
+    let mut node = teams.spawn("db", &words);
+    teams.shows("why orders/1", "active, n1");
+    node.kill();
+    let endpoint = teams.0.endpoint(0);
+    let login = r#"{"name":"olga","password":"pw"}"#;
+    let answer = http(&endpoint, "POST /v3/auth/authenticate", "", login);
+    let token = answer
+        .split_once("\"token\":\"")
+        .unwrap()
+        .1
+        .split('"')
+        .next();
+    let header = format!("authorization: {}\r\n", token.unwrap());
+    let page = eventually("the team sees the crash", || {
+        let page = http(&endpoint, "GET /api/v1/outages", &header, "");
+        page.contains("node n1 crashed").then_some(page)
+    });
+    assert!(
+        page.contains("orders/1") && !page.contains("jobs/"),
+        "{page}"
+    );
 }
 
 #[test]

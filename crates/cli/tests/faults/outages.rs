@@ -159,6 +159,17 @@ fn a_crash_of_a_node_counts_and_a_handover_does_not() {
 }
 
 #[test]
+fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
+    let cluster = Cluster::single();
+    let words = "contend g --create --name n1 -- false";
+    assert_eq!(cluster.run(&Vec::from_iter(words.split(' '))).code, 1);
+    eventually("advice names the crash", || {
+        let advice = cluster.run(&["advise"]).out;
+        advice.contains("node n1 crashed").then_some(())
+    });
+}
+
+#[test]
 fn a_frozen_node_is_no_crash() {
     let (cluster, traced) = start(3);
     let (first, _second) = (contend(&cluster, "n1", "9s"), contend(&cluster, "n2", "9s"));
@@ -280,6 +291,16 @@ fn a_forced_transfer_counts_the_wait_for_the_old_leader() {
     traced.check(&cluster, "forced", "an order deposed node n1", measured_ms);
 }
 
+fn start_redis() -> Option<(Set, Traced)> {
+    has_redis().then(|| {
+        reserve_processes(6);
+        let (cluster, traced) = start(1);
+        let mut set = Set::prepare_on(cluster, 3);
+        set.create();
+        (set, traced)
+    })
+}
+
 /// The milliseconds from a fault of the primary until another Redis takes a write.
 fn time_without_writes(set: &Set, old: usize, fault: Signal) -> u64 {
     let takes_write = |port: u16| {
@@ -302,13 +323,9 @@ fn time_without_writes(set: &Set, old: usize, fault: Signal) -> u64 {
 
 #[test]
 fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
-    if !has_redis() {
+    let Some((set, traced)) = start_redis() else {
         return;
-    }
-    reserve_processes(6);
-    let (cluster, traced) = start(1);
-    let mut set = Set::prepare_on(cluster, 3);
-    set.create();
+    };
     set.wait_well();
     set.run(&["switch", "db", "--to", "n1"]).ok();
 
@@ -335,13 +352,9 @@ fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
 
 #[test]
 fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
-    if !has_redis() {
+    let Some((set, traced)) = start_redis() else {
         return;
-    }
-    reserve_processes(6);
-    let (cluster, traced) = start(1);
-    let mut set = Set::prepare_on(cluster, 3);
-    set.create();
+    };
     let primary = set.wait_linked();
     let agent = set.nodes[primary].agent.as_ref().unwrap();
     agent.signal(Signal::STOP);

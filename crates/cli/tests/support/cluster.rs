@@ -208,14 +208,20 @@ impl Cluster {
     }
 }
 
-/// The answer of a server's client port to a plain HTTP request.
 pub(crate) fn get(endpoint: &str, path: &str) -> String {
+    http(endpoint, &format!("GET {path}"), "", "")
+}
+
+/// The answer of a server's client port to a plain HTTP request. Each header ends with CRLF.
+pub(crate) fn http(endpoint: &str, request: &str, headers: &str, body: &str) -> String {
     use std::io::{Read as _, Write as _};
     let address = endpoint.trim_start_matches("http://");
     let mut stream = std::net::TcpStream::connect(address).unwrap();
     write!(
         stream,
-        "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n"
+        "{request} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}\
+         content-length: {}\r\n\r\n{body}",
+        body.len()
     )
     .unwrap();
     let mut answer = String::new();

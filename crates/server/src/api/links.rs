@@ -48,28 +48,27 @@ pub(crate) fn seen_from_here(api: &ApiState, status: &Status, id: ReplicaId) -> 
             format!("it does not answer server {}", api.name),
         )];
     }
-    let path = api.peers.path(id);
-    let problems = [
-        (
-            path.as_ref().is_some_and(|it| it.trouble.is_disk_stalled()),
-            "disk_stalled",
-            "its disk is stalled",
-        ),
-        (
-            lags(api, status, id),
-            "server_lags",
-            "it is over 3 s behind the leader",
-        ),
-        (
-            path.as_ref().is_some_and(|it| it.trouble.has_warning()),
-            "server_warns",
-            "it has a warning; see its console, or `quorate status`",
-        ),
-    ];
-    let found = problems.into_iter().filter(|(is_found, ..)| *is_found);
-    found
-        .map(|(_, code, text)| Warning::new(code, text.to_owned()))
-        .collect()
+    let lag = lags(api, status, id)
+        .then(|| Warning::new("server_lags", "it is over 3 s behind the leader"));
+    reported_by(api, id).chain(lag).collect()
+}
+
+/// Such a server still answers heartbeats, but does not count towards the commit quorum.
+pub(super) fn disk_stalled() -> Warning {
+    Warning::new("disk_stalled", "its disk is stalled")
+}
+
+/// What another server says about itself.
+pub(super) fn reported_by(api: &ApiState, id: ReplicaId) -> impl Iterator<Item = Warning> + use<> {
+    let reports = api.peers.path(id).map(|path| {
+        let warns = "it has a warning; see its console, or `quorate status`";
+        let warning = path
+            .trouble
+            .has_warning()
+            .then(|| Warning::new("server_warns", warns));
+        [path.trouble.is_disk_stalled().then(disk_stalled), warning]
+    });
+    reports.into_iter().flatten().flatten()
 }
 
 pub(super) fn warnings(api: &ApiState, status: &Status) -> Vec<Warning> {

@@ -591,6 +591,8 @@ impl<'a> NodeStream<'a> {
                 tenure,
                 reason,
             } => {
+                let state = &self.api.publisher.version().state;
+                (self.api.history).note_fault_report(state, session.id, &tenure, &reason);
                 let command = Command::ReportFaulty {
                     session,
                     tenure,

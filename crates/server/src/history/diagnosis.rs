@@ -7,8 +7,6 @@ use quorate_types::{Cause, FencingToken, NodeHealth, OutageCause};
 const RECENT_MS: u64 = 2_000;
 /// Errors this soon before the end of a database's process were part of its crash.
 const CRASH_MS: u64 = 1_000;
-/// How late the servers may be with an expiry after their return.
-const GRACE_MS: u64 = 500;
 
 /// How a node lost its tenures, as all servers see it in the log.
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +29,7 @@ pub(super) enum Silence {
     Open { kept_at_ms: u64, until_ms: u64 },
 }
 
-/// A time in which a node's agent reported it as failing.
+/// A time in which a node was reported as failing.
 #[derive(Clone, Debug)]
 pub(super) struct Trouble {
     pub(super) cause: OutageCause,
@@ -84,6 +82,11 @@ impl Trouble {
         })
     }
 
+    /// Whether the node has reported it, and not its agent.
+    pub(super) fn is_own_report(&self) -> bool {
+        self.cause == OutageCause::NodeCrashed
+    }
+
     /// A crash first shows as errors, for a moment. Otherwise the first report names the cause.
     pub(super) fn update(&mut self, later: Self) {
         if (self.cause, later.cause) == (OutageCause::DatabaseFailing, OutageCause::DatabaseCrashed)
@@ -108,6 +111,12 @@ fn stopped_after(kept_at_ms: u64, ttl_ms: u64) -> u64 {
     kept_at_ms + (ttl_ms / 3).min(4_000) * 3 / 5
 }
 
+/// How long after the servers' return a session without keep-alives has expired, also on a busy
+/// machine.
+pub(super) fn expired_within_ms(ttl_ms: u64) -> u64 {
+    ttl_ms + ttl_ms / 50 + RECENT_MS
+}
+
 fn outage(cause: OutageCause, began_ms: u64) -> Diagnosis {
     Diagnosis::Outage {
         cause,
@@ -120,7 +129,7 @@ impl Loss {
     /// The beginning of an outage of the servers, if a TTL after it has brought this expiry.
     fn servers_down_since(&self, evidence: &Evidence) -> Option<u64> {
         let [began_ms, end_ms] = evidence.servers_outage?;
-        let is_recent = end_ms + self.ttl_ms + self.ttl_ms / 50 + GRACE_MS >= self.at_ms;
+        let is_recent = end_ms + expired_within_ms(self.ttl_ms) >= self.at_ms;
         (self.ending == Cause::Expired && is_recent).then_some(began_ms)
     }
 
@@ -159,6 +168,7 @@ impl Loss {
             }
             (Cause::Deposed, _) => outage(OutageCause::Deposed, self.at_ms),
             (Cause::Overdue, _) => outage(OutageCause::HandoverOverdue, self.at_ms),
+            (_, Some(trouble)) if trouble.is_own_report() => self.of_trouble(trouble),
             (Cause::Released | Cause::Closed, _) if self.was_draining => Diagnosis::Handover,
             (_, Some(trouble)) => self.of_trouble(trouble),
             (Cause::Failed, None) => outage(OutageCause::NodeUnhealthy, self.at_ms),
@@ -167,6 +177,23 @@ impl Loss {
             // `contend` gives a tenure up that a pause has nearly cost it.
             _ if self.relevant(evidence).is_some() => self.of_silence(evidence),
             _ => Diagnosis::Handover,
+        }
+    }
+
+    /// For a database that has served without its agent until `at_ms`, when its replicas began to
+    /// answer the poll.
+    pub(super) fn after_serving_on(&self, is_agent_back: bool) -> Diagnosis {
+        match is_agent_back {
+            true => Diagnosis::Outage {
+                cause: OutageCause::AgentGaveUp,
+                began_ms: self.at_ms,
+                detail: "the database had served on without it".to_owned(),
+            },
+            // The replicas have waited for a TTL after its last write.
+            false => outage(
+                OutageCause::NodeSilent,
+                self.at_ms.saturating_sub(self.ttl_ms),
+            ),
         }
     }
 
@@ -269,7 +296,8 @@ mod tests {
         };
         let expired = |evidence| found(loss(Cause::Expired), &evidence);
         assert_eq!(expired(after(3_000)), Some((NodeSilent, 12_000)));
-        assert_eq!(expired(after(5_000)), Some((NodeSilent, 2_400)));
+        assert_eq!(expired(after(4_500)), Some((NodeSilent, 13_500)));
+        assert_eq!(expired(after(6_000)), Some((NodeSilent, 2_400)));
     }
 
     #[test]

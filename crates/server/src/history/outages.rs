@@ -172,7 +172,7 @@ fn send_span(api: &ApiState, outage: &Outage) {
     api.calls.traces.send(span);
 }
 
-pub(super) fn on_handover(api: &ApiState, handover: Handover) {
+fn on_handover(api: &ApiState, handover: Handover) {
     let Handover {
         span,
         node,

@@ -10,6 +10,7 @@ use quorate_coord::{AuditCommand, Command, Group, Rule, State};
 use quorate_types::{Cause, ClusterTime, LogIndex, Outage, OutageCause, OutageId, WallTime};
 use tokio::time::sleep;
 
+use super::diagnosis::expired_within_ms;
 use super::outages::{Knowledge, Measured};
 use super::{History, lock, outages};
 use crate::api::ApiState;
@@ -198,7 +199,7 @@ fn expiry_wait_ms(state: &State) -> u64 {
         .filter(|node| node.load.tenures > 0);
     let ttls = leaders.filter_map(|node| Some(state.session(node.session?)?.ttl_ms));
     let longest_ms = ttls.filter(|ttl_ms| *ttl_ms <= AWAITED_TTL_MS_MAX).max();
-    longest_ms.map_or(0, |ttl_ms| ttl_ms + ttl_ms / 50 + HALF_INTERVAL_MS)
+    longest_ms.map_or(0, expired_within_ms)
 }
 
 /// A tenure that was led before a gap, and lapsed in it.

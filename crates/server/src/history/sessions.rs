@@ -6,7 +6,7 @@ use quorate_coord::State;
 use quorate_types::{Cause, NodeAdmission, NodeName, Outage, OutageCause, SessionId};
 
 use super::diagnosis::Loss;
-use super::failovers::Moment;
+use super::tracker::Moment;
 use super::{Expiry, lock, outages};
 use crate::api::ApiState;
 use crate::clock;

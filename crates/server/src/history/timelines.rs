@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_coord::{AgentStore, Outage as NodeProblem, State};
+use quorate_coord::{AgentStore, Outage as NodeProblem, State, Tenure};
 use quorate_replica::Status;
-use quorate_types::{NodeName, ReplicaId};
+use quorate_types::{NodeName, OutageCause, REASON_BYTES_MAX, ReplicaId, SessionId, TenureId};
 use quorate_wire::api::Warning;
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +55,37 @@ impl History {
 
     pub(crate) fn of_server(&self, name: &str, max: usize) -> Vec<Happening> {
         newest_first(&lock(&self.events).servers, name, max)
+    }
+
+    /// Keeps a leader's report about itself as evidence, as `contend` sends after a crash of its
+    /// command. Only this server sees it.
+    pub(crate) fn note_fault_report(
+        &self,
+        state: &State,
+        by: SessionId,
+        tenure: &TenureId,
+        reason: &str,
+    ) {
+        let current = (state.group(&tenure.group)).and_then(|group| group.tenure.as_ref());
+        let own = current.filter(|it| it.holder == Some(by) && it.number == tenure.number);
+        if let Some((own, node)) = own.and_then(|own| Some((own, own.node.as_ref()?))) {
+            let now_ms = clock::wall().0;
+            let crash = Trouble {
+                cause: OutageCause::NodeCrashed,
+                detail: reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].to_owned(),
+                reported_ms: now_ms,
+                until_ms: Some(now_ms),
+                token: Some(own.token),
+            };
+            lock(&self.troubles).insert(node.clone(), crash);
+        }
+    }
+
+    /// Whether a leader has reported its own crash.
+    pub(super) fn has_crashed(&self, tenure: &Tenure) -> bool {
+        let troubles = lock(&self.troubles);
+        let last = tenure.node.as_ref().and_then(|node| troubles.get(node));
+        last.is_some_and(|it| it.is_own_report() && it.token == Some(tenure.token))
     }
 
     pub(super) fn note_node(&self, name: &NodeName, what: String, is_bad: bool) {

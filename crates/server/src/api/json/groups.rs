@@ -4,7 +4,7 @@ use quorate_coord::{Group, PastTenure};
 use quorate_types::{Action, GroupName, Outage, Phase};
 use serde_json::{Value, json};
 
-use super::outages::{SHOWN_MAX, Seen};
+use super::outages::{Seen, newest_rows};
 use super::{Answer, Ask, parse};
 use crate::api::{convert, explain, no_group};
 
@@ -138,7 +138,7 @@ impl Ask {
         ];
         Ok(json!({
             "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms,
-            "outages": Vec::from_iter(outages.iter().take(SHOWN_MAX).map(Seen::row)),
+            "outages": newest_rows(&outages),
             "commands": Vec::from_iter(commands.into_iter().flatten()),
         }))
     }

@@ -7,6 +7,7 @@ use quorate_types::{NodeAdmission, NodeName};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use serde_json::{Value, json};
 
+use super::outages::newest_rows;
 use super::{Answer, Ask};
 
 /// How long a node stays in the list after its session has expired.
@@ -107,11 +108,12 @@ impl Ask {
         let session = state.node(&name).and_then(|node| node.session);
         let held = (session.into_iter()).flat_map(|id| state.groups().held_by(id));
         let held = held.filter(|group| self.allow(group.key.name.as_str()).is_ok());
+        let outages = self.all_outages();
         Ok(json!({
             "node": self.node_row(&name, &dead),
             "groups": Vec::from_iter(held.take(GROUPS_MAX).map(super::groups::row)),
             "history": history,
-            "outages": self.last_outages(|outage| outage.node.as_ref() == Some(&name)),
+            "outages": newest_rows(outages.iter().filter(|seen| seen.outage.node.as_ref() == Some(&name))),
             "commands": self.node_commands(&name),
         }))
     }

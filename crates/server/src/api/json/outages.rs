@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Answer, Ask};
 
 /// The most outages on the page of something else.
-pub(super) const SHOWN_MAX: usize = 10;
+const SHOWN_MAX: usize = 10;
 
 /// An outage as the caller may see it.
 pub(super) struct Seen {
@@ -25,6 +25,11 @@ impl Seen {
         row["is_ongoing"] = json!(self.is_open && self.outage.groups_unled > 0);
         row
     }
+}
+
+/// The rows of the first few.
+pub(super) fn newest_rows<'a>(outages: impl IntoIterator<Item = &'a Seen>) -> Vec<Value> {
+    outages.into_iter().take(SHOWN_MAX).map(Seen::row).collect()
 }
 
 impl Ask {
@@ -49,26 +54,20 @@ impl Ask {
     }
 
     /// A team sees the outages of the servers, and those that name one of its groups.
-    fn all_outages(&self) -> Vec<Seen> {
+    pub(super) fn all_outages(&self) -> Vec<Seen> {
         self.outages_where(|outage| {
             let mut groups = outage.tenures.iter().map(|(group, _)| group.as_str());
             outage.node.is_none() || groups.any(|group| self.allow(group).is_ok())
         })
     }
 
-    pub(super) fn last_outages(&self, is_wanted: impl Fn(&Outage) -> bool) -> Vec<Value> {
-        let all = self.all_outages();
-        let wanted = all.iter().filter(|seen| is_wanted(&seen.outage));
-        wanted.take(SHOWN_MAX).map(Seen::row).collect()
-    }
-
-    pub(super) fn last_hour(&self) -> Value {
-        let outages = self.all_outages().into_iter().map(|seen| seen.outage);
+    pub(super) fn last_hour(&self, outages: &[Seen]) -> Value {
+        let outages = outages
+            .iter()
+            .map(|seen| Arc::clone(&seen.outage))
+            .collect();
         let (api, now_ms) = (&self.api, crate::clock::wall().0);
-        json!(
-            api.history
-                .last_hour(&api.metrics, outages.collect(), now_ms)
-        )
+        json!(api.history.last_hour(&api.metrics, outages, now_ms))
     }
 
     pub(super) fn outages(&self) -> Answer {

@@ -1,12 +1,13 @@
 //! Is anything wrong? The counts cover only what the caller may see.
 
 use quorate_replica::Status;
-use quorate_types::{Phase, ReplicaId};
+use quorate_types::Phase;
 use quorate_wire::api::Warning;
 use serde_json::{Value, json};
 
+use super::outages::newest_rows;
 use super::{Answer, Ask};
-use crate::api::{overload, shards, warnings};
+use crate::api::{links, overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
 
 /// As in the alert `QuorateKeySpaceFills`.
@@ -44,18 +45,6 @@ impl Ask {
         status.commit < self.api.history.old_log_end().min(status.last)
     }
 
-    /// Such a server still answers heartbeats, but does not count towards the commit quorum.
-    fn is_disk_stalled(&self, status: &Status, id: ReplicaId) -> bool {
-        match self.api.peers.path(id) {
-            Some(path) => path.trouble.is_disk_stalled(),
-            None => id == status.id && status.disk_stalled.is_some(),
-        }
-    }
-
-    fn peer_warns(&self, id: ReplicaId) -> bool {
-        (self.api.peers.path(id)).is_some_and(|it| it.trouble.has_warning())
-    }
-
     fn replication_warnings(&self, status: &Status) -> Vec<Warning> {
         let stuck = "writes and failovers have waited over 3 s for a commit";
         let mut all = Vec::from_iter(
@@ -64,17 +53,10 @@ impl Ask {
         );
         let known = self.api.membership.borrow().clone();
         for (id, member) in known.members() {
-            let stall = (self.is_disk_stalled(status, *id))
-                .then_some(("disk_stalled", "its disk is stalled"));
-            let warning = self.peer_warns(*id).then_some((
-                "server_warns",
-                "it has a warning; see its console, or `quorate status`",
-            ));
-            for (code, text) in stall.into_iter().chain(warning) {
-                all.push(Warning::new(
-                    code,
-                    format!("server {}: {text}", member.name),
-                ));
+            let own = (*id == status.id && status.disk_stalled.is_some()).then(links::disk_stalled);
+            for mut warning in links::reported_by(&self.api, *id).chain(own) {
+                warning.message = format!("server {}: {}", member.name, warning.message);
+                all.push(warning);
             }
         }
         all
@@ -152,6 +134,7 @@ impl Ask {
         let (state, now) = (&self.version.state, self.version.cluster_time_now());
         let status = self.api.replica_status().await?;
         let (groups, leaderless) = self.group_counts();
+        let outages = self.all_outages();
         let sets = state
             .shard_reader()
             .shard_health(now)
@@ -185,8 +168,8 @@ impl Ask {
             "approvals_waiting": waiting.count(),
             "divergences_open": open.count(),
             "nodes_troubled": operations.map(|it| it.nodes_unhealthy + it.agents_missing),
-            "outages": self.last_outages(|_| true),
-            "last_hour": self.last_hour(),
+            "outages": newest_rows(&outages),
+            "last_hour": self.last_hour(&outages),
         }))
     }
 }

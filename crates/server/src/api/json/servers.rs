@@ -6,6 +6,7 @@ use quorate_types::{Action, OutageCause, ReplicaId};
 use quorate_wire::api::{ApiError, ServerMember};
 use serde_json::{Value, json};
 
+use super::outages::newest_rows;
 use super::{Answer, Ask};
 use crate::api::links::{self, SILENCE_MAX};
 use crate::api::{members, warnings};
@@ -57,7 +58,8 @@ impl Ask {
         };
         let health = match (is_up, problems.is_empty()) {
             (false, _) => "down",
-            (true, false) => "unhealthy",
+            // It may only miss another server.
+            (true, false) => "warning",
             (true, true) => "healthy",
         };
         let round_trips = self.api.peers.round_trips(std::time::Instant::now());
@@ -100,11 +102,12 @@ impl Ask {
             true => "member undrain",
             false => "member drain --dry-run",
         };
+        let outages = self.all_outages();
         Ok(json!({
             "server": self.server_row(&status, member).await,
             "history": self.api.history.of_server(&name, HISTORY_MAX),
-            "outages": self.last_outages(|outage| outage.cause == OutageCause::ServersDown),
-            "last_hour": (member.id == status.id).then(|| self.last_hour()),
+            "outages": newest_rows(outages.iter().filter(|seen| seen.outage.cause == OutageCause::ServersDown)),
+            "last_hour": (member.id == status.id).then(|| self.last_hour(&outages)),
             "commands": Vec::from_iter((may_change && status.leader.is_some()).then_some(command)),
         }))
     }

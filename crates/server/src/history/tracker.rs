@@ -9,21 +9,18 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use opentelemetry::KeyValue;
-use quorate_coord::{Event, Rule, State, TenureOf};
+use quorate_coord::{Event, Group, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{
-    Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, Phase, SessionId,
-    TraceId, WallTime,
-};
+use quorate_types::{Cause, GroupName, Outage, OutageId, Phase, SessionId, TraceId};
 use tokio::time::{Instant, sleep_until};
 
-use super::diagnosis::{Diagnosis, Evidence, Loss, Silence};
-use super::outages::{self, Handover, Knowledge, Measured, leads, time_of};
+use super::diagnosis::Loss;
+use super::failover::Failover;
+use super::outages::{self, leads, time_of};
 use super::sessions::NodeSessions;
 use super::{Failovers, lock, quorum_gaps, timelines};
 use crate::api::ApiState;
 use crate::clock;
-use crate::traces::Span;
 
 /// How many groups are followed at once.
 const GAPS_MAX: usize = 200_000;
@@ -31,33 +28,8 @@ const GAPS_MAX: usize = 200_000;
 const EVIDENCE_MS: u64 = 1_000;
 /// A group without any contender is given up after this time.
 const ABANDONED_MS: u64 = 600_000;
-/// A planned change of leader is an outage if it takes longer than this, and than the TTL.
-const HANDOVER_MS_MIN: u64 = 2_000;
-/// An outage that lasts gets a first record after this time, so that all servers know its cause.
-const FIRST_RECORD_MS: u64 = 2_000;
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The tenures that one entry has taken from one session.
-struct Failover {
-    span: Span,
-    node: Option<NodeName>,
-    loss: Loss,
-    /// When the oldest of the tenures became active.
-    led_since_ms: u64,
-    /// The first few. They also get a span for each phase.
-    tenures: Vec<(GroupName, FencingToken)>,
-    /// The number of its gaps.
-    open: u64,
-    /// The groups that were given up.
-    abandoned: u64,
-    /// The groups whose gaps are closed, with their times since the loss.
-    closed: Failovers,
-    diagnosis: Option<(Diagnosis, Knowledge)>,
-    has_first_record: bool,
-    /// Whether its database has gone on without its agent. Then `loss.at_ms` follows the clock.
-    has_served_on: bool,
-}
 
 /// A group without a leader.
 struct Gap {
@@ -82,189 +54,6 @@ pub(super) struct Moment<'a> {
     pub(super) state: &'a State,
     pub(super) entry: &'a AppliedEntry,
     pub(super) now_ms: u64,
-}
-
-impl Failover {
-    fn close(&mut self, groups: u64, now_ms: u64) {
-        let ms = now_ms.saturating_sub(self.loss.at_ms);
-        self.open -= groups;
-        self.closed.add(Failovers::of(groups, ms));
-    }
-
-    /// The outage up to a moment, unless this is none.
-    fn outage(&self, id: OutageId, diagnosis: &Diagnosis, now_ms: u64) -> Option<Outage> {
-        let mut all = self.closed;
-        all.add(Failovers::of(
-            self.open,
-            now_ms.saturating_sub(self.loss.at_ms),
-        ));
-        let is_slow = all.leaderless_ms_max > self.loss.ttl_ms.max(HANDOVER_MS_MIN);
-        let (cause, began_ms, detail) = match diagnosis {
-            Diagnosis::Outage {
-                cause,
-                began_ms,
-                detail,
-            } => (*cause, *began_ms, detail.as_str()),
-            _ if is_slow => (OutageCause::NoSuccessor, self.loss.at_ms, ""),
-            Diagnosis::Handover | Diagnosis::Aftermath => return None,
-        };
-        // If a dead node was elected, the time before that belongs to the last failover.
-        let began_ms = began_ms.max(self.led_since_ms).min(self.loss.at_ms);
-        let before_ms = self.loss.at_ms - began_ms;
-        Some(Outage {
-            id,
-            is_over: self.open == 0,
-            cause,
-            detail: detail.to_owned(),
-            node: self.node.clone(),
-            ending: Some(self.loss.ending),
-            began_ms: WallTime(began_ms),
-            servers_down_ms: 0,
-            groups: all.count,
-            groups_unled: self.open + self.abandoned,
-            leaderless_ms: all.leaderless_ms + all.count * before_ms,
-            leaderless_ms_max: all.leaderless_ms_max + before_ms,
-            tenures: self.tenures.clone(),
-            trace: self.span.trace,
-        })
-    }
-
-    fn diagnose(&mut self, api: &ApiState, id: OutageId) {
-        let history = &api.history;
-        let silence = id
-            .session
-            .and_then(|id| lock(&history.silences).get(&id).copied());
-        let trouble = (self.node.as_ref()).and_then(|it| lock(&history.troubles).get(it).cloned());
-        let evidence = {
-            let gaps = lock(&history.gaps);
-            Evidence {
-                silence,
-                trouble,
-                follows_servers_outage: gaps.ended_near(self.loss.at_ms).is_some(),
-                servers_outage: gaps.last_outage,
-                leader_lost_ms: gaps.leader_lost_ms,
-            }
-        };
-        let knowledge = match self.loss.relevant(&evidence) {
-            Some(Silence::Open { .. }) => Knowledge::FirstHand,
-            Some(Silence::Closed { .. }) => Knowledge::ClosedStream,
-            None if leads(api) => Knowledge::Leader,
-            None => Knowledge::Follower,
-        };
-        let diagnosis = self.loss.diagnose(&evidence);
-        if let Some((session, outage)) = id.session.zip(self.outage(id, &diagnosis, 0)) {
-            super::sessions::note_unhealthy_release(api, session, &self.loss, &outage);
-            if self.loss.ending == Cause::Expired && leads(api) {
-                let times = [outage.began_ms.0, self.loss.at_ms].map(time_of);
-                let traces = &api.calls.traces;
-                traces.send(traces.child(self.span).finish("expiry", times, Vec::new()));
-            }
-        }
-        self.diagnosis = Some((diagnosis, knowledge));
-    }
-
-    /// Healthy replicas answer no poll while they follow a primary that serves without its agent.
-    fn serves_on(&self, state: &State) -> bool {
-        let group = (self.tenures.first()).and_then(|(name, _)| state.group(name));
-        let poll = group.filter(|group| group.phase == Phase::Polling);
-        let is_healthy = |id: &SessionId| {
-            let node = state.session(*id).and_then(|session| session.node.as_ref());
-            node.is_some_and(|node| state.nodes().outage_of(node).is_none())
-        };
-        (self.loss.is_database && self.loss.ending == Cause::Expired)
-            && poll
-                .and_then(|group| group.tenure.as_ref())
-                .is_some_and(|poll| {
-                    poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)
-                })
-    }
-
-    /// Dates the outage of a database from the end of its service, not from that of its agent.
-    fn follow_database(&mut self, state: &State, now_ms: u64) {
-        let serves_on = self.open > 0 && self.serves_on(state);
-        if serves_on {
-            (self.has_served_on, self.loss.at_ms) = (true, now_ms);
-        }
-        let node = self.node.as_ref().and_then(|name| state.node(name));
-        if let Some((
-            Diagnosis::Outage {
-                cause,
-                began_ms,
-                detail,
-            },
-            _,
-        )) = &mut self.diagnosis
-            && self.has_served_on
-        {
-            *began_ms = self.loss.at_ms;
-            if serves_on || node.is_some_and(|node| node.session.is_some()) {
-                *cause = OutageCause::AgentGaveUp;
-                "the database had served on without it".clone_into(detail);
-            } else {
-                // The replicas have waited for a TTL after its last write.
-                (*cause, *began_ms) = (
-                    OutageCause::NodeSilent,
-                    began_ms.saturating_sub(self.loss.ttl_ms),
-                );
-                detail.clear();
-            }
-        }
-    }
-
-    /// Passes on a first record of a diagnosed outage that goes on, once it is due.
-    fn share(&mut self, api: &ApiState, id: OutageId, now_ms: u64) {
-        let Some((diagnosis, knowledge)) = &self.diagnosis else {
-            return;
-        };
-        let is_due = self.open > 0 && self.loss.at_ms + FIRST_RECORD_MS <= now_ms;
-        if is_due && let Some(outage) = self.outage(id, diagnosis, now_ms) {
-            self.has_first_record = true;
-            if api.publisher.version().state.has(Rule::Outages) {
-                api.history
-                    .enqueue(id, Measured::Outage(outage.into()), *knowledge);
-            }
-        }
-    }
-
-    /// Takes over what the server that knew most has found.
-    fn adopt(&mut self, first: &Outage) {
-        if let Some((diagnosis, _)) = &mut self.diagnosis {
-            *diagnosis = Diagnosis::Outage {
-                cause: first.cause,
-                began_ms: first.began_ms.0,
-                detail: first.detail.clone(),
-            };
-            self.has_first_record = true;
-        }
-    }
-
-    fn into_handover(self) -> Handover {
-        Handover {
-            span: self.span,
-            node: self.node,
-            began_ms: self.loss.at_ms,
-            groups: self.closed,
-        }
-    }
-
-    /// Passes on a failover that has its diagnosis, and no gap left.
-    fn finish(mut self, api: &ApiState, id: OutageId) {
-        let (diagnosis, knowledge) = self.diagnosis.take().expect("it was diagnosed");
-        let (measured, knowledge) = match (self.outage(id, &diagnosis, 0), diagnosis) {
-            (Some(outage), _) => (Measured::Outage(outage.into()), knowledge),
-            (None, Diagnosis::Aftermath) => return,
-            (None, _) if self.loss.was_draining => {
-                return outages::on_handover(api, self.into_handover());
-            }
-            (None, _) => (
-                Measured::Handover(self.into_handover().into()),
-                Knowledge::Leader,
-            ),
-        };
-        if !outages::is_recorded(&api.publisher.version().state, id) {
-            api.history.enqueue(id, measured, knowledge);
-        }
-    }
 }
 
 impl Tracker {
@@ -353,7 +142,10 @@ impl Tracker {
         // A job that is done leaves its group on purpose.
         let is_left = || {
             let group = at.state.group(name);
-            group.is_none_or(|group| group.deleting || group.contenders.is_empty())
+            let is_over = |group: &Group| {
+                group.deleting || group.contenders.is_empty() && !at.api.history.has_crashed(tenure)
+            };
+            group.is_none_or(is_over)
         };
         if self.gaps.len() >= GAPS_MAX || cause != Cause::Expired && is_left() {
             return;
@@ -388,10 +180,7 @@ impl Tracker {
         let led_since_ms = led_since_ms.unwrap_or(at.now_ms);
         failover.led_since_ms = failover.led_since_ms.min(led_since_ms);
         failover.open += 1;
-        let is_named = failover.tenures.len() < Outage::TENURES_MAX;
-        if is_named {
-            failover.tenures.push((name.clone(), tenure.token));
-        }
+        let is_named = failover.name(name, tenure.token);
         let gap = Gap {
             failover: id,
             phase_began_ms: (is_named && at.api.calls.traces.is_on()).then_some(at.now_ms),
