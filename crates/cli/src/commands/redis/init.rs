@@ -16,6 +16,8 @@ use crate::host::{DEFAULT_FILE, HostsFile, new_authority_key};
 use crate::input::{self, List};
 use crate::output;
 
+const REDIS_PORT: u16 = 6379;
+
 const HEADER: &str = "\
 # For `quorate redis run`, the same on every host. Keep it private: whoever has it controls the set.
 
@@ -37,7 +39,7 @@ pub(super) struct InitArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["set", "redis_port", "redis_password", "sentinel_port", "sentinel_password"])]
     from_sentinel: Option<PathBuf>,
     /// The port of Redis on each host.
-    #[arg(long, value_name = "PORT", default_value_t = 6379)]
+    #[arg(long, value_name = "PORT", default_value_t = REDIS_PORT)]
     redis_port: u16,
     /// Redis's password. Prefer QUORATE_REDIS_PASSWORD: others can see command lines.
     #[arg(long, value_name = "TEXT")]
@@ -136,8 +138,12 @@ impl InitArgs {
         }
         let set = self.set.clone().expect("clap requires one of them");
         let redis = port_table(self.redis_port, self.redis_password.as_ref());
-        let mut database = toml::toml! {
-            commands.restart.run = ["systemctl", "restart", "redis-server"]
+        // On another port, that unit is likely to be another instance's.
+        let mut database = match self.redis_port {
+            REDIS_PORT => toml::toml! {
+                commands.restart.run = ["systemctl", "restart", "redis-server"]
+            },
+            _ => Table::new(),
         };
         database.insert("redis".into(), redis.into());
         Ok(Settings {
