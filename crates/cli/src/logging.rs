@@ -59,17 +59,20 @@ impl Filter {
             )
         };
         let is_level = |word: &str| word.parse::<LevelFilter>().is_ok();
+        let has_level = text.split(',').map(str::trim).any(is_level);
         let (mut kept, mut slips) = (Vec::new(), Vec::new());
         for directive in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
             (directive.parse::<Directive>()).map_err(|error| describe(&error.to_string()))?;
             let module = directive.split(['=', '[']).next().unwrap_or_default();
-            let is_known = MODULES.iter().any(|it| module.starts_with(it)) && !module.contains('-');
-            match is_level(directive) || is_known || module.is_empty() {
+            // Beside a level for all, a pair may name any crate.
+            let is_known = MODULES.iter().any(|it| module.starts_with(it))
+                || has_level && directive.contains('=');
+            match is_level(directive) || is_known && !module.contains('-') || module.is_empty() {
                 true => kept.push(directive),
                 false => slips.push(describe(&format!("`{module}` is no level and no module"))),
             }
         }
-        if !kept.iter().any(|directive| is_level(directive)) {
+        if !has_level {
             kept.insert(0, "warn");
         }
         let directives = kept.join(",");
@@ -162,7 +165,9 @@ mod tests {
             ("", "warn", 0),
             ("INFO, h2=debug", "INFO,h2=debug", 0),
             ("quorate_server=debug", "warn,quorate_server=debug", 0),
+            ("info,mio=off", "info,mio=off", 0),
             ("warning", "warn", 1),
+            ("level=debug", "warn", 1),
             ("info,quorate-server=debug", "info", 1),
         ] {
             let filter = Filter::parse(text).unwrap();
