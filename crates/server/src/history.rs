@@ -10,6 +10,7 @@ mod dates;
 mod diagnosis;
 mod expiries;
 mod failover;
+pub(crate) mod interruptions;
 mod outages;
 mod quorum_gaps;
 mod report;
@@ -27,10 +28,10 @@ use std::time::{Duration, SystemTime};
 
 use quorate_coord::{Command, ShardCommand};
 use quorate_types::{
-    ClusterId, ClusterTime, LogIndex, NodeName, ReplicaReport, SessionId, TraceId,
+    ClusterId, ClusterTime, LogIndex, NodeName, ReplicaReport, SessionId, TenureId, TraceId,
 };
 
-use self::diagnosis::{Silence, Trouble};
+use self::diagnosis::{Crash, Silence, Trouble};
 pub(crate) use self::quorum_gaps::{on_leader_lost, on_quorum_confirmed};
 pub use self::report::{
     Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, OutageSum, Report,
@@ -70,6 +71,7 @@ pub(crate) struct History {
     silences: Mutex<foldhash::HashMap<SessionId, Silence>>,
     /// The last trouble of each node with an agent.
     troubles: Mutex<BTreeMap<NodeName, Trouble>>,
+    crashes: Mutex<foldhash::HashMap<TenureId, Crash>>,
     gaps: Mutex<quorum_gaps::Gaps>,
     queue: Mutex<outages::Queue>,
     queued: tokio::sync::Notify,
@@ -150,6 +152,7 @@ impl History {
             tracker: Mutex::default(),
             silences: Mutex::default(),
             troubles: Mutex::default(),
+            crashes: Mutex::default(),
             gaps: Mutex::new(quorum_gaps::Gaps::since(
                 stamp.map(|it| it.as_millis() as u64),
             )),

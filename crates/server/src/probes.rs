@@ -208,7 +208,8 @@ fn leaderless_groups(state: &quorate_coord::State) -> usize {
         return 0;
     }
     let shards = (state.shard_reader().iter()).filter_map(|(name, _)| state.group(name));
-    state.groups().iter().filter(is_missed).count() - shards.filter(is_missed).count()
+    let crashed = crate::history::interruptions::left_by_a_crash(state).count();
+    crashed + state.groups().iter().filter(is_missed).count() - shards.filter(is_missed).count()
 }
 
 async fn metrics(State(web): State<Web>) -> Response {

@@ -133,6 +133,17 @@ fn pause_since(cluster: &Cluster, since_ms: u64) -> [u64; 2] {
     })
 }
 
+fn all_servers_show_the_crash(cluster: &Cluster) {
+    for endpoint in cluster.endpoints() {
+        eventually("the crash is shown", || {
+            let page = get(&endpoint, "/api/v1/outages");
+            let is_shown = page.contains("node n1 crashed") && page.contains("\"is_ongoing\":true");
+            let is_counted = get(&endpoint, "/metrics").contains("quorate_groups_leaderless 1\n");
+            (is_shown && is_counted).then_some(())
+        });
+    }
+}
+
 #[test]
 fn a_crash_of_a_node_counts_and_a_handover_does_not() {
     let (cluster, traced) = start(3);
@@ -160,13 +171,61 @@ fn a_crash_of_a_node_counts_and_a_handover_does_not() {
 
 #[test]
 fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
-    let cluster = Cluster::single();
+    let cluster = Cluster::start();
     let words = "contend g --create --name n1 -- false";
     assert_eq!(cluster.run(&Vec::from_iter(words.split(' '))).code, 1);
-    eventually("advice names the crash", || {
-        let advice = cluster.run(&["advise"]).out;
-        advice.contains("node n1 crashed").then_some(())
+    all_servers_show_the_crash(&cluster);
+    let status = cluster.run(&["status"]);
+    let text = status.out + &status.err;
+    assert!(text.contains("the last leader has failed"), "{text}");
+}
+
+#[test]
+fn a_command_that_fails_does_not_spoil_the_handover_of_another_group() {
+    let cluster = Cluster::single();
+    let script = "[ $QUORATE_GROUP = y ] && sleep 600; until [ -e fail ]; do sleep .1; done; false";
+    let start = |name, script| {
+        let mut command = cluster.quorate(&["contend", "x", "y", "--create", "--name", name]);
+        command.args(["--", "sh", "-c", script]);
+        let node = Process::spawn(command.current_dir(cluster.directory()));
+        eventually("it contends", || {
+            let contends = |group| cluster.run(&["why", group]).out.contains(name);
+            (contends("x") && contends("y")).then_some(())
+        });
+        node
+    };
+    let _nodes = [start("n1", script), start("n2", "sleep 600")];
+    std::fs::write(cluster.directory().join("fail"), "").unwrap();
+    eventually("the successor leads", || {
+        let why = cluster.run(&["why", "x"]).out;
+        why.contains("active, n2").then_some(())
     });
+    cluster.run(&["group", "transfer", "y", "--to", "n2"]).ok();
+    let found = eventually("the handover is counted", || {
+        Some(advice(&cluster)).filter(|it| it["handovers"]["count"] == 1)
+    });
+    assert_eq!(found["outages"].as_array().unwrap().len(), 1, "{found}");
+    assert_eq!(found["outages"][0]["cause"], "node_crashed");
+}
+
+#[test]
+fn an_outage_goes_on_through_a_restart_of_the_servers() {
+    let (mut cluster, traced) = start(1);
+    let mut only = contend(&cluster, "n1", "6s");
+    let since_ms = await_beat(&cluster);
+    only.kill();
+    eventually("it has a first record", || {
+        let log = cluster.run(&["audit", "all"]).ok();
+        log.contains("node n1 crashed").then_some(())
+    });
+    cluster.kill_server(0);
+    sleep(Duration::from_secs(6));
+    cluster.start_server(0);
+    cluster.wait_ready();
+    all_servers_show_the_crash(&cluster);
+    let _successor = contend(&cluster, "n2", "6s");
+    let measured_ms = second_tenure_began(&cluster) - since_ms;
+    traced.check(&cluster, "node_crashed", "node n1 crashed", measured_ms);
 }
 
 #[test]
@@ -242,13 +301,7 @@ fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
     let mut only = contend(&cluster, "n1", "6s");
     await_beat(&cluster);
     only.kill();
-    for endpoint in cluster.endpoints() {
-        eventually("the crash is shown", || {
-            let page = get(&endpoint, "/api/v1/outages");
-            (page.contains("node n1 crashed") && page.contains("\"is_ongoing\":true")).then_some(())
-        });
-        assert!(get(&endpoint, "/metrics").contains("quorate_groups_leaderless 1\n"));
-    }
+    all_servers_show_the_crash(&cluster);
 }
 
 #[test]

@@ -131,6 +131,16 @@ fn of_stalled_databases(api: &super::ApiState, state: &State) -> Option<Warning>
     (!stalled.is_empty()).then(|| Warning::new("primary_down", message))
 }
 
+/// Such a group looks idle. Every role may read a status, so this names none.
+fn of_failed_commands(state: &State) -> Option<Warning> {
+    let count = crate::history::interruptions::left_by_a_crash(state).count();
+    let message = format!(
+        "the last leader has failed, and nobody contends, in {count} of the groups: see `quorate \
+         advise`, then start the service or delete the group"
+    );
+    (count > 0).then(|| Warning::new("leader_failed", message))
+}
+
 pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
     version.state.alarms().map(|(kind, member)| {
         let name = crate::etcd::alarm_name(kind);
@@ -150,6 +160,7 @@ pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> V
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
         warnings.extend(of_stalled_databases(api, &version.state));
+        warnings.extend(of_failed_commands(&version.state));
         warnings.extend(of_alarms(version));
         warnings.extend(of_restore(version));
         warnings.extend(of_recoveries(version, |_| true));

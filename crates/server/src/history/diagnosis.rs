@@ -1,7 +1,7 @@
 //! Infers why a node lost its tenures, and when it stopped serving
 //! (docs/internals/outages.md#causes). Times are Unix milliseconds.
 
-use quorate_types::{Cause, FencingToken, NodeHealth, OutageCause};
+use quorate_types::{Cause, FencingToken, NodeHealth, Outage, OutageCause};
 
 /// Evidence this much older than the end of a tenure still explains it.
 const RECENT_MS: u64 = 2_000;
@@ -40,6 +40,23 @@ pub(super) struct Trouble {
     pub(super) token: Option<FencingToken>,
 }
 
+/// A leader's report about itself, as `contend` sends when its command has failed.
+#[derive(Clone, Debug)]
+pub(super) struct Crash {
+    pub(super) at_ms: u64,
+    pub(super) reason: String,
+}
+
+impl From<Crash> for Diagnosis {
+    fn from(crash: Crash) -> Self {
+        Self::Outage {
+            cause: OutageCause::NodeCrashed,
+            began_ms: crash.at_ms,
+            detail: crash.reason,
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     pub(super) silence: Option<Silence>,
@@ -65,6 +82,16 @@ pub(super) enum Diagnosis {
     },
 }
 
+impl From<&Outage> for Diagnosis {
+    fn from(record: &Outage) -> Self {
+        Self::Outage {
+            cause: record.cause,
+            began_ms: record.began_ms.0,
+            detail: record.detail.clone(),
+        }
+    }
+}
+
 impl Trouble {
     /// `is_database`: such a node is also unhealthy while it merely lags, which stops no leader.
     pub(super) fn of(problem: &str, is_database: bool, at_ms: u64) -> Option<Self> {
@@ -80,11 +107,6 @@ impl Trouble {
             until_ms: None,
             token: None,
         })
-    }
-
-    /// Whether the node has reported it, and not its agent.
-    pub(super) fn is_own_report(&self) -> bool {
-        self.cause == OutageCause::NodeCrashed
     }
 
     /// A crash first shows as errors, for a moment. Otherwise the first report names the cause.
@@ -168,7 +190,6 @@ impl Loss {
             }
             (Cause::Deposed, _) => outage(OutageCause::Deposed, self.at_ms),
             (Cause::Overdue, _) => outage(OutageCause::HandoverOverdue, self.at_ms),
-            (_, Some(trouble)) if trouble.is_own_report() => self.of_trouble(trouble),
             (Cause::Released | Cause::Closed, _) if self.was_draining => Diagnosis::Handover,
             (_, Some(trouble)) => self.of_trouble(trouble),
             (Cause::Failed, None) => outage(OutageCause::NodeUnhealthy, self.at_ms),

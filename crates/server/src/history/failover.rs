@@ -7,7 +7,7 @@ use quorate_types::{
     WallTime,
 };
 
-use super::diagnosis::{Diagnosis, Evidence, Loss, Silence, Trouble};
+use super::diagnosis::{Diagnosis, Evidence, Loss, Silence};
 use super::outages::{self, Handover, Knowledge, Measured, leads, time_of};
 use super::{Failovers, lock};
 use crate::api::ApiState;
@@ -40,31 +40,33 @@ pub(super) struct Failover {
 }
 
 impl Failover {
+    /// Takes up an outage from its first record. It has no groups yet.
+    pub(super) fn resumed(api: &ApiState, first: &Outage) -> Self {
+        Self {
+            span: outages::root_span(api, first.trace, first.id),
+            node: first.node.clone(),
+            loss: Loss {
+                at_ms: first.began_ms.0,
+                ending: first.ending.unwrap_or(Cause::Expired),
+                was_draining: false,
+                ttl_ms: 0,
+                is_database: false,
+            },
+            led_since_ms: 0,
+            tenures: first.tenures.clone(),
+            open: 0,
+            abandoned: 0,
+            closed: Failovers::default(),
+            diagnosis: Some((first.into(), Knowledge::of_log(api))),
+            has_first_record: true,
+            has_served_on: false,
+        }
+    }
+
     pub(super) fn close(&mut self, groups: u64, now_ms: u64) {
         let ms = now_ms.saturating_sub(self.loss.at_ms);
         self.open -= groups;
         self.closed.add(Failovers::of(groups, ms));
-    }
-
-    /// Adds a group to those that the record names, and returns whether there was room. A team sees
-    /// an outage by these names, so a group with a new prefix replaces one whose prefix repeats.
-    pub(super) fn name(&mut self, group: &GroupName, token: FencingToken) -> bool {
-        let named = &mut self.tenures;
-        if named.len() < Outage::TENURES_MAX {
-            named.push((group.clone(), token));
-            return true;
-        }
-        let has_prefix_of = |some: &[(GroupName, FencingToken)], other: &GroupName| {
-            let prefix = other.as_str().split('/').next();
-            (some.iter()).any(|(name, _)| name.as_str().split('/').next() == prefix)
-        };
-        if !has_prefix_of(named, group)
-            && let Some(place) =
-                (1..named.len()).rfind(|at| has_prefix_of(&named[..*at], &named[*at].0))
-        {
-            named[place] = (group.clone(), token);
-        }
-        false
     }
 
     /// The outage up to a moment, unless this is none.
@@ -126,16 +128,10 @@ impl Failover {
                 leader_lost_ms: gaps.leader_lost_ms,
             }
         };
-        let is_own_report = evidence
-            .trouble
-            .as_ref()
-            .is_some_and(Trouble::is_own_report);
         let knowledge = match self.loss.relevant(&evidence) {
-            _ if is_own_report => Knowledge::FirstHand,
             Some(Silence::Open { .. }) => Knowledge::FirstHand,
             Some(Silence::Closed { .. }) => Knowledge::ClosedStream,
-            None if leads(api) => Knowledge::Leader,
-            None => Knowledge::Follower,
+            None => Knowledge::of_log(api),
         };
         let diagnosis = self.loss.diagnose(&evidence);
         if let Some((session, outage)) = id.session.zip(self.outage(id, &diagnosis, 0)) {
@@ -196,11 +192,7 @@ impl Failover {
     /// Takes over what the server that knew most has found.
     pub(super) fn adopt(&mut self, first: &Outage) {
         if let Some((diagnosis, _)) = &mut self.diagnosis {
-            *diagnosis = Diagnosis::Outage {
-                cause: first.cause,
-                began_ms: first.began_ms.0,
-                detail: first.detail.clone(),
-            };
+            *diagnosis = first.into();
             self.has_first_record = true;
         }
     }

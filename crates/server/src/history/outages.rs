@@ -38,6 +38,13 @@ pub(super) enum Knowledge {
 }
 
 impl Knowledge {
+    pub(super) fn of_log(api: &ApiState) -> Self {
+        match leads(api) {
+            true => Self::Leader,
+            false => Self::Follower,
+        }
+    }
+
     fn delay(self) -> Duration {
         Duration::from_millis(match self {
             Self::FirstHand => 0,
@@ -255,6 +262,11 @@ impl History {
             waiting.insert(id, (Instant::now() + knowledge.delay(), measured));
             self.queued.notify_one();
         }
+    }
+
+    /// Whether this server's own measurement of an outage waits to be recorded.
+    pub(super) fn has_measured(&self, id: OutageId) -> bool {
+        lock(&self.queue).waiting.contains_key(&id)
     }
 
     /// The recorded outages, without those of which this server has newer measurements.

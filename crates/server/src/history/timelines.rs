@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_coord::{AgentStore, Outage as NodeProblem, State, Tenure};
+use quorate_coord::{AgentStore, Group, Outage as NodeProblem, State};
 use quorate_replica::Status;
-use quorate_types::{NodeName, OutageCause, REASON_BYTES_MAX, ReplicaId, SessionId, TenureId};
+use quorate_types::{NodeName, REASON_BYTES_MAX, ReplicaId, SessionId, TenureId};
 use quorate_wire::api::Warning;
 use serde::{Deserialize, Serialize};
 
-use super::diagnosis::Trouble;
+use super::diagnosis::{Crash, Trouble};
 use super::{EVENTS_MAX, History, lock, outages, push_bounded};
 use crate::api::ApiState;
 use crate::clock;
@@ -57,8 +57,7 @@ impl History {
         newest_first(&lock(&self.events).servers, name, max)
     }
 
-    /// Keeps a leader's report about itself as evidence, as `contend` sends after a crash of its
-    /// command. Only this server sees it.
+    /// Keeps a leader's report about itself for the end of its tenure. Only this server sees it.
     pub(crate) fn note_fault_report(
         &self,
         state: &State,
@@ -66,26 +65,15 @@ impl History {
         tenure: &TenureId,
         reason: &str,
     ) {
-        let current = (state.group(&tenure.group)).and_then(|group| group.tenure.as_ref());
-        let own = current.filter(|it| it.holder == Some(by) && it.number == tenure.number);
-        if let Some((own, node)) = own.and_then(|own| Some((own, own.node.as_ref()?))) {
-            let now_ms = clock::wall().0;
-            let crash = Trouble {
-                cause: OutageCause::NodeCrashed,
-                detail: reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].to_owned(),
-                reported_ms: now_ms,
-                until_ms: Some(now_ms),
-                token: Some(own.token),
+        let is_own =
+            |it: &Group| it.holder() == Some(by) && it.tenure_key().as_ref() == Some(tenure);
+        if state.group(&tenure.group).is_some_and(is_own) {
+            let crash = Crash {
+                at_ms: clock::wall().0,
+                reason: reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].to_owned(),
             };
-            lock(&self.troubles).insert(node.clone(), crash);
+            lock(&self.crashes).insert(tenure.clone(), crash);
         }
-    }
-
-    /// Whether a leader has reported its own crash.
-    pub(super) fn has_crashed(&self, tenure: &Tenure) -> bool {
-        let troubles = lock(&self.troubles);
-        let last = tenure.node.as_ref().and_then(|node| troubles.get(node));
-        last.is_some_and(|it| it.is_own_report() && it.token == Some(tenure.token))
     }
 
     pub(super) fn note_node(&self, name: &NodeName, what: String, is_bad: bool) {
@@ -155,6 +143,7 @@ fn note_failure(api: &ApiState, state: &State, node: &NodeName, failure: Option<
 }
 
 pub(super) fn forget_old_troubles(history: &History, now_ms: u64) {
+    lock(&history.crashes).retain(|_, crash| crash.at_ms + TROUBLE_KEPT_MS > now_ms);
     lock(&history.troubles).retain(|_, trouble| {
         (trouble.until_ms).is_none_or(|until_ms| until_ms + TROUBLE_KEPT_MS > now_ms)
     });

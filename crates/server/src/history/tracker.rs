@@ -16,7 +16,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::diagnosis::Loss;
 use super::failover::Failover;
-use super::outages::{self, leads, time_of};
+use super::interruptions::{interrupted, led_again_at};
+use super::outages::{self, Knowledge, leads, time_of};
 use super::sessions::NodeSessions;
 use super::{Failovers, lock, quorum_gaps, timelines};
 use crate::api::ApiState;
@@ -101,8 +102,10 @@ impl Tracker {
                 Event::SessionEnded { session, cause } => ended.push((session.id, *cause)),
                 Event::NodeChanged { node } => self.sessions.on_node_changed(at, node),
                 Event::OutageRecorded(outage) => {
-                    if let Some(failover) = self.open.get_mut(&outage.id) {
-                        failover.adopt(outage);
+                    match self.open.get_mut(&outage.id) {
+                        Some(failover) => failover.adopt(outage),
+                        None if at.api.history.has_measured(outage.id) => {}
+                        None => self.resume(at.api, outage),
                     }
                     outages::on_recorded(at.api, outage);
                 }
@@ -139,14 +142,11 @@ impl Tracker {
 
     fn open_gap(&mut self, at: &Moment<'_>, from: Phase, cause: Cause, tenure: &TenureOf) {
         let name = &tenure.key.group;
+        let crash = lock(&at.api.history.crashes).remove(&tenure.key);
         // A job that is done leaves its group on purpose.
-        let is_left = || {
-            let group = at.state.group(name);
-            let is_over = |group: &Group| {
-                group.deleting || group.contenders.is_empty() && !at.api.history.has_crashed(tenure)
-            };
-            group.is_none_or(is_over)
-        };
+        let is_over =
+            |group: &Group| group.deleting || group.contenders.is_empty() && crash.is_none();
+        let is_left = || at.state.group(name).is_none_or(is_over);
         if self.gaps.len() >= GAPS_MAX || cause != Cause::Expired && is_left() {
             return;
         }
@@ -166,7 +166,7 @@ impl Tracker {
                 open: 0,
                 abandoned: 0,
                 closed: Failovers::default(),
-                diagnosis: None,
+                diagnosis: crash.map(|crash| (crash.into(), Knowledge::FirstHand)),
                 has_first_record: false,
                 has_served_on: false,
             };
@@ -180,12 +180,55 @@ impl Tracker {
         let led_since_ms = led_since_ms.unwrap_or(at.now_ms);
         failover.led_since_ms = failover.led_since_ms.min(led_since_ms);
         failover.open += 1;
-        let is_named = failover.name(name, tenure.token);
+        let is_named = failover.tenures.len() < Outage::TENURES_MAX;
+        if is_named {
+            failover.tenures.push((name.clone(), tenure.token));
+        }
         let gap = Gap {
             failover: id,
             phase_began_ms: (is_named && at.api.calls.traces.is_on()).then_some(at.now_ms),
         };
         self.gaps.insert(name.clone(), gap);
+    }
+
+    /// Follows an outage whose beginning this server has missed, if its record is not the last.
+    fn resume(&mut self, api: &ApiState, first: &Outage) {
+        if first.is_over {
+            return;
+        }
+        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
+        let date = |at| api.history.unix_ms(&version, at, now_ms);
+        let groups: Box<dyn Iterator<Item = &Group>> = match first.tenures.len() as u64 {
+            named if named < first.groups => Box::new(version.state.groups().iter()),
+            _ => Box::new((first.tenures.iter()).filter_map(|it| version.state.group(&it.0))),
+        };
+        let mut failover = Failover::resumed(api, first);
+        for group in groups {
+            let Some(token) = interrupted(first, group, date) else {
+                continue;
+            };
+            if let Some(at) = led_again_at(group, token) {
+                failover
+                    .closed
+                    .add(Failovers::of(1, date(at).saturating_sub(first.began_ms.0)));
+            } else if !self.gaps.contains_key(&group.key.name) {
+                failover.open += 1;
+                let gap = Gap {
+                    failover: first.id,
+                    phase_began_ms: None,
+                };
+                self.gaps.insert(group.key.name.clone(), gap);
+            }
+        }
+        // Deleted groups have had no leader for as long as the record knows.
+        let deleted = first
+            .groups
+            .saturating_sub(failover.open + failover.closed.count);
+        failover
+            .closed
+            .add(Failovers::of(deleted, first.leaderless_ms_max));
+        self.open.insert(first.id, failover);
+        self.has_new = true;
     }
 
     /// Others may report a dead leader before its session expires. Its death is the cause then.
@@ -301,10 +344,14 @@ pub(super) async fn follow_forever(api: Arc<ApiState>) {
     let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
     loop {
         let (version, mut place) = api.publisher.subscribe();
-        *lock(&api.history.tracker) = Tracker {
+        let mut tracker = Tracker {
             sessions: NodeSessions::of(&version.state),
             ..Tracker::default()
         };
+        for outage in version.state.record().outages().iter() {
+            tracker.resume(&api, outage);
+        }
+        *lock(&api.history.tracker) = tracker;
         drop(version);
         let mut advance_at = Instant::now();
         loop {
@@ -317,7 +364,7 @@ pub(super) async fn follow_forever(api: Arc<ApiState>) {
                         tokio::task::block_in_place(|| follow_batch(&api, &batch.applied));
                     }
                     Some(batch) => follow_batch(&api, &batch.applied),
-                    // After a snapshot, the open failovers are not known.
+                    // After a snapshot, only the records tell of open failovers.
                     None => break,
                 },
                 () = sleep_until(advance_at), if has_new => {

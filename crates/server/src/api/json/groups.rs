@@ -1,16 +1,15 @@
 //! Groups, and the leaders of one.
 
-use quorate_coord::{Group, PastTenure};
-use quorate_types::{Action, GroupName, Outage, Phase};
+use quorate_coord::Group;
+use quorate_types::{Action, GroupName, Phase};
 use serde_json::{Value, json};
 
 use super::outages::{Seen, newest_rows};
 use super::{Answer, Ask, parse};
 use crate::api::{convert, explain, no_group};
+use crate::history::interruptions::{has_ended, interrupted};
 
 const CONTENDERS_MAX: usize = 200;
-/// How far the date of a change may be from that of its outage.
-const DATING_MS: u64 = 1_000;
 
 /// Interrupts a search about every 0.1 ms. Otherwise the kernel lets even a thread of low priority
 /// finish its time slice, while keep-alives wait.
@@ -22,20 +21,6 @@ fn with_pauses<T>(groups: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
         }
         group
     })
-}
-
-/// Whether an outage explains the end of a tenure at this time.
-fn has_ended(outage: &Outage, past: &PastTenure, ended_ms: u64) -> bool {
-    let until_ms = outage.began_ms.0 + outage.length_ms().max(outage.servers_down_ms);
-    match &outage.node {
-        Some(node) => {
-            outage.id.session == past.holder
-                && past.node.as_ref() == Some(node)
-                && outage.ending.is_some()
-                && (outage.began_ms.0..=until_ms + 2 * DATING_MS).contains(&(ended_ms + DATING_MS))
-        }
-        None => outage.ending == Some(past.cause) && ended_ms.abs_diff(until_ms) <= 2 * DATING_MS,
-    }
 }
 
 pub(super) fn row(group: &Group) -> Value {
@@ -103,15 +88,10 @@ impl Ask {
         why.contenders.truncate(CONTENDERS_MAX);
         let now_ms = crate::clock::wall().0;
         let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
-        // An outage names only its first groups.
-        let outages = self.outages_where(|outage| {
-            let mut history = group.history.iter();
-            outage.tenures.iter().any(|(named, _)| *named == name)
-                || history.any(|past| has_ended(outage, past, date(past.ended_at)))
-        });
+        let outages = self.outages_where(|outage| interrupted(outage, group, date).is_some());
         let past = group.history.iter().filter_map(|it| {
             let (began_ms, cause) = (date(it.activated_at?), it.revoked_for.unwrap_or(it.cause));
-            let seen = (outages.iter()).find(|seen| has_ended(&seen.outage, it, date(it.ended_at)));
+            let seen = (outages.iter()).find(|seen| has_ended(&seen.outage, it, date));
             // The leader had stopped before the servers knew.
             let stopped_ms = seen.map(|seen| {
                 let outage = &seen.outage;
