@@ -110,9 +110,33 @@ fn a_team_sees_its_part_of_an_outage_of_many_groups() {
         page.contains("node n1 crashed").then_some(page)
     });
     assert!(
-        page.contains("orders/1") && !page.contains("jobs/"),
+        page.contains("; orders/1 had no leader") && !page.contains("jobs/"),
         "{page}"
     );
+}
+
+#[test]
+fn a_dry_run_reads_no_keys_outside_the_range_to_delete() {
+    let teams = Teams::start();
+    // From `/app/` to `/app0`.
+    let right = r#"{"name":"app","perm":{"permType":2,"key":"L2FwcC8=","range_end":"L2FwcDA="}}"#;
+    for (path, body) in [
+        ("role/add", r#"{"name":"app"}"#),
+        ("role/grant", right),
+        ("user/grant", r#"{"user":"olga","role":"app"}"#),
+    ] {
+        let answer = http(
+            &teams.0.endpoint(0),
+            &format!("POST /v3/auth/{path}"),
+            "",
+            body,
+        );
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    }
+    teams.run("ada", "access enable").ok();
+    teams.run("olga", "kv put /app/x 1").ok();
+    let said = teams.run("olga", "kv del /app/ --prefix --dry-run").ok();
+    assert!(said.contains("1 key: /app/x"), "{said}");
 }
 
 #[test]

@@ -176,12 +176,19 @@ impl DelArgs {
 
 /// Fails like the deletion of a range that includes one of the servers' own keys.
 async fn refuse_reserved(kv: &Kv, range: &KeyRange) -> anyhow::Result<()> {
-    let rest = match range.clone().into_parts() {
-        (key, _) if range.is_single() => KeyRange::key(key),
-        (key, end) => KeyRange::between(key.max(RESERVED.into()), end),
+    let (own_start, own_end) = KeyRange::prefix(RESERVED).into_parts();
+    let (start, end) = range.clone().into_parts();
+    // A user may have no right to read anything outside the range.
+    let common = match &end[..] {
+        [] if start.starts_with(RESERVED) => range.clone(),
+        [0] if start < own_end => KeyRange::between(start.max(own_start), own_end),
+        _ if start < own_end && end > own_start => {
+            KeyRange::between(start.max(own_start), end.min(own_end))
+        }
+        _ => return Ok(()),
     };
-    let found = kv.range(Read::of(rest).keys_only().limit(1)).await?;
-    if let Some(pair) = found.kvs.iter().find(|it| it.key.starts_with(RESERVED)) {
+    let found = kv.range(Read::of(common).keys_only().limit(1)).await?;
+    if let Some(pair) = found.kvs.first() {
         let key = pair.key.escape_ascii();
         anyhow::bail!("key `{key}` is read-only: only the servers write keys below /quorate/");
     }
