@@ -9,7 +9,7 @@ use quorate_types::{NodeName, SessionId};
 use super::{Advice, EVENTS_MIN, covering, time};
 
 /// A node that is back only after this long had an outage, which no TTL should cover.
-const PAUSE_MS_MAX: u64 = 30_000;
+const PAUSE_MS_MAX: u64 = 5_000;
 /// So many expiries of one node within an hour are flapping.
 const FLAPS_MIN: usize = 4;
 const FLAP_WINDOW_MS: u64 = 3_600_000;
