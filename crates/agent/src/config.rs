@@ -256,12 +256,23 @@ impl Config {
             .flat_map(|it| it.others.iter().cloned());
         let remote = port.into_iter().chain(peers).find(|it| is_remote(it));
         let addresses = remote.map(|remote| self.loopback_warnings(&remote));
-        let clash = (self.sentinel.as_ref())
-            .filter(|it| it.metrics_listen.is_some_and(|at| quorate_settings::share_port(at, it.listen)))
-            .map(|_| "`sentinel.metrics_listen` has the port of `sentinel.listen`; give it one of its own".to_owned());
         (self.slips.iter().map(Mistake::to_string))
             .chain(addresses.into_iter().flatten())
-            .chain(clash)
+            .chain(self.port_clash())
+    }
+
+    fn port_clash(&self) -> Option<String> {
+        let sentinel = self.sentinel.as_ref()?;
+        let databases = (self.databases.iter()).filter_map(|(name, it)| {
+            Some((format!("databases.{name}"), it.address().parse().ok()?))
+        });
+        let metrics =
+            (sentinel.metrics_listen).map(|at| ("sentinel.metrics_listen".to_owned(), at));
+        let mut others = metrics.into_iter().chain(databases);
+        let (key, _) = others.find(|(_, at)| quorate_settings::share_port(*at, sentinel.listen))?;
+        Some(format!(
+            "`{key}` has the port of `sentinel.listen`; give it one of its own"
+        ))
     }
 
     /// What is valid, but probably a mistake. `endpoints` are those of the servers.

@@ -299,6 +299,11 @@ fn list(dir: &Path) -> anyhow::Result<Vec<Listed>> {
     Ok(found)
 }
 
+/// The hosts that the certificate in a file is for, if it can be read.
+pub(super) fn hosts_of(file: &Path) -> Option<Vec<String>> {
+    Some(authority::describe(&std::fs::read(file).ok()?)?.0.hosts)
+}
+
 fn print_list(certificates: &[Listed]) -> anyhow::Result<()> {
     let now = clock::wall().0;
     let expiry = |listed: &Listed| {

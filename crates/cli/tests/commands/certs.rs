@@ -141,6 +141,18 @@ fn the_check_of_a_server_refuses_a_certificate_of_a_client() {
 }
 
 #[test]
+fn the_check_of_a_server_warns_of_another_members_certificate() {
+    let directory = tempfile::tempdir().unwrap();
+    create(directory.path(), "--server s2=b.invalid").ok();
+    let words = "server --check-config --name=s1 --data-dir=data --peer-tls-ca=ca.pem \
+                 --initial-cluster=s1=a.invalid,s2=b.invalid --peer-tls-cert=s2.pem --peer-tls-key=s2.key";
+    let said = run(quorate()
+        .args(words.split(' '))
+        .current_dir(directory.path()));
+    assert!(said.err.contains("of member `s2`, not for"), "{said:?}");
+}
+
+#[test]
 fn the_ca_of_another_tool_signs_until_it_expires() {
     let directory = tempfile::tempdir().unwrap();
     let dir = directory.path();

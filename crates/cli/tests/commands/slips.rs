@@ -126,6 +126,10 @@ fn the_check_of_an_agent_names_the_line_of_a_mistake() {
     let text = "node = 'a'\n[sentinel]\nlisten = '127.0.0.1:1'\nmetrics_listen = '0.0.0.0:1'\n\
                 [databases.c]\nredis.address = '127.0.0.1:6379'";
     with_file(&CHECK_AGENT, text).fails(2, "has the port of `sentinel.listen`");
+    let text = text
+        .replace("0.0.0.0:1", "0.0.0.0:2")
+        .replace(":6379", ":1");
+    with_file(&CHECK_AGENT, &text).fails(2, "`databases.c` has the port of");
 }
 
 #[test]

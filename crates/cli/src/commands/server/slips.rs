@@ -7,6 +7,7 @@ use quorate_server::config::InitialMember;
 use quorate_server::{ConfigFile, ServerConfig};
 use quorate_settings::{Reach, Reader, line_of, share_port};
 
+use crate::commands::certs::hosts_of;
 use crate::exit::Failure;
 use crate::host::is_local;
 use crate::input;
@@ -127,6 +128,30 @@ impl Findings {
         }
     }
 
+    fn check_peer_certificate(
+        &mut self,
+        config: &ServerConfig,
+        own: &InitialMember,
+        origin: &Origin,
+    ) {
+        let Some(hosts) = config.peer_tls.as_ref().and_then(|tls| hosts_of(&tls.cert)) else {
+            return;
+        };
+        let is_named = |member: &InitialMember| {
+            let host = member.peer_address.rsplit_once(':').map_or("", |it| it.0);
+            hosts.iter().any(|it| it == host.trim_matches(['[', ']']))
+        };
+        if let Some(other) = config.initial_cluster.iter().find(|it| is_named(it))
+            && !is_named(own)
+        {
+            let message = format!(
+                "`peer_tls_cert` is for `{}` of member `{}`, not for `{}`",
+                other.peer_address, other.name, own.peer_address
+            );
+            self.doubts.push(origin.locate("peer_tls_cert", &message));
+        }
+    }
+
     fn check_listening(&mut self, config: &ServerConfig, origin: &Origin) {
         let Some(own) = (config.initial_cluster.iter()).find(|it| it.name == config.name) else {
             return;
@@ -143,6 +168,7 @@ impl Findings {
             );
             self.doubts.push(origin.locate("name", &message));
         }
+        self.check_peer_certificate(config, own, origin);
         let client_port = format!(":{}", config.client_listen.port());
         if own.peer_address.ends_with(&client_port)
             && config.peer_listen.port() != config.client_listen.port()
