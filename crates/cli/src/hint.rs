@@ -118,7 +118,7 @@ fn hint_of_client(error: &ClientError) -> Option<&'static str> {
     }
     let hint = match error.api_kind()? {
         Api::UnknownGroup => {
-            "`quorate group list` lists the groups; `quorate group create NAME` creates one"
+            "`quorate group list` lists the groups, among them shards such as SET/0000; `quorate group create NAME` creates one"
         }
         Api::UnknownNode => {
             "`quorate node list` lists nodes with a session, and those cordoned or draining"

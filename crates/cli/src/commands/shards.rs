@@ -346,7 +346,9 @@ fn print_preview(preview: &Preview) -> anyhow::Result<()> {
     if preview.moves.iter().any(|moved| moved.to.is_none()) {
         output::line("a replica without a node under TO is deleted")?;
     }
-    output::lines(&preview.effect)
+    output::lines(&preview.effect)?;
+    output::note("note: this was a dry run, which has changed nothing");
+    Ok(())
 }
 
 async fn list_sets(context: &Context) -> anyhow::Result<u8> {

@@ -192,7 +192,7 @@ impl ImportArgs {
         match local[..] {
             [address] => Ok(address.clone()),
             _ => Err(Failure::usage(format!(
-                "{} servers of `{name}` have an address of this host",
+                "{} instances of `{name}` have an address of this host",
                 local.len()
             ))
             .with_hint(format!("name this agent's by `--redis {name}=HOST:PORT`"))),

@@ -27,7 +27,7 @@ fn check_dispensable(
         return Ok(());
     }
     let message = format!(
-        "`WAIT {acks}` needs {} healthy servers, but only {healthy} would be left without `{node}`",
+        "`WAIT {acks}` needs {} healthy instances, but only {healthy} would be left without `{node}`",
         acks + 1
     );
     let hint = "repair the others or add one first; `quorate op agents --all` shows their health";
@@ -59,7 +59,7 @@ async fn resize(
         check_dispensable(&set.agents(&client).await?, &node, &replicas, spec.acks())?;
     }
     let what = format!(
-        "give `{}` {count} servers, {} {node}",
+        "give `{}` {count} instances, {} {node}",
         set.name,
         if is_added { "with" } else { "without" }
     );

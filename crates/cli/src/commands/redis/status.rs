@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::ports::PortArgs;
 use super::{Set, is_healthy};
 use crate::context::Context;
+use crate::exit::Code;
 use crate::output::{self, Table, or_dash};
 use crate::verdict::Verdict;
 
@@ -182,7 +183,16 @@ fn warnings(
 impl StatusArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let (set, client) = (Set::new(&self.set)?, context.client()?);
-        let (group, spec) = (set.group(&client).await?, set.spec(&client).await?);
+        let group = set.group(&client).await.inspect_err(|error| {
+            if crate::hint::code_of(error) == Code::Unavailable {
+                output::note(format!(
+                    "note: Redis goes on without the servers; `redis-cli -p 26379 sentinel \
+                     get-master-addr-by-name {}` asks an agent for its primary",
+                    set.name
+                ));
+            }
+        })?;
+        let spec = set.spec(&client).await?;
         let mut nodes = set.replicas(&client).await?;
         nodes.sort_by(|a, b| a.0.cmp(&b.0));
         let answers = join_all(
