@@ -227,6 +227,11 @@ impl History {
         noted.unwrap_or_else(estimate).min(now_ms)
     }
 
+    fn note_date(&self, at: ClusterTime, unix_ms: u64) {
+        let is_step = lock(&self.events).dates.note(at, unix_ms);
+        self.has_news.fetch_or(is_step, Ordering::Relaxed);
+    }
+
     /// Two confirmed keep-alives of one stream were so far apart.
     pub(crate) fn note_keep_alive(
         &self,

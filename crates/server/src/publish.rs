@@ -19,6 +19,7 @@ use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
 
 use crate::api::deltas::{self, Delta, Source};
+use crate::history::interruptions::serves_without_agent;
 
 pub(crate) mod kv_hub;
 pub(crate) mod node_hub;
@@ -50,7 +51,7 @@ pub(crate) struct Version {
 pub(crate) type Clocks = (ClusterTime, WallTime);
 
 impl Version {
-    /// The health of all sets of shards together.
+    /// The health of all sets of shards together. A database that takes writes has a leader here.
     pub(crate) fn shard_health(&self) -> quorate_coord::ShardHealth {
         let mut sum = quorate_coord::ShardHealth::default();
         for (_, health) in self
@@ -61,6 +62,12 @@ impl Version {
             sum.leaderless += health.leaderless;
             sum.under_replicated += health.under_replicated;
             sum.stuck += health.stuck;
+        }
+        if sum.leaderless > 0 {
+            let shards = self.state.shard_reader().iter();
+            let groups = shards.filter_map(|(name, _)| self.state.group(name));
+            let serving = groups.filter(|group| serves_without_agent(&self.state, group));
+            sum.leaderless = sum.leaderless.saturating_sub(serving.count() as _);
         }
         sum
     }

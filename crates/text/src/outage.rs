@@ -39,7 +39,7 @@ fn cause(outage: &Outage) -> String {
 
 fn effect(outage: &Outage) -> String {
     let groups = match (outage.groups, outage.tenures.first()) {
-        (0, _) => return "no group lost its leader".to_owned(),
+        (0, _) => return "that alone stopped no leader".to_owned(),
         (1, Some((group, _))) => word(group.as_str()),
         (1, None) => "a group".to_owned(),
         (count, _) => format!("{count} groups"),

@@ -133,6 +133,13 @@ fn pause_since(cluster: &Cluster, since_ms: u64) -> [u64; 2] {
     })
 }
 
+fn await_saved_dates(cluster: &Cluster) {
+    eventually("the server has saved when the tenure began", || {
+        let saved = std::fs::read_to_string(cluster.data_dir(0).join("history.json")).ok()?;
+        saved.contains("\"dates\":[[").then_some(())
+    });
+}
+
 fn all_servers_show_the_crash(cluster: &Cluster) {
     for endpoint in cluster.endpoints() {
         eventually("the crash is shown", || {
@@ -276,10 +283,7 @@ fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
     let (mut cluster, traced) = start(1);
     let mut lost = contend(&cluster, "n1", "6s");
     await_beat(&cluster);
-    eventually("the server has saved when the tenure began", || {
-        let saved = std::fs::read_to_string(cluster.data_dir(0).join("history.json")).ok()?;
-        saved.contains("\"dates\":[[").then_some(())
-    });
+    await_saved_dates(&cluster);
     let since_ms = await_beat(&cluster);
     cluster.kill_server(0);
     lost.kill();
@@ -291,7 +295,7 @@ fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
     traced.check(&cluster, "node_silent", "node n1 was", measured_ms);
     eventually("the servers' outage does not count the group again", || {
         let log = cluster.run(&["audit", "all"]).ok();
-        log.contains("no group lost its leader").then_some(())
+        log.contains("that alone stopped no leader").then_some(())
     });
 }
 
@@ -404,6 +408,46 @@ fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
 }
 
 #[test]
+fn a_redis_that_is_lost_while_the_servers_are_down_counts_from_their_outage() {
+    let Some((mut set, traced)) = start_redis() else {
+        return;
+    };
+    let await_write = |set: &Set| {
+        let takes_write = |n| set.redis(n, &["set", "k", "1"]) == "OK";
+        eventually("a write is taken", || (0..3).any(takes_write).then_some(()));
+    };
+    let primary = set.wait_well();
+    await_saved_dates(&set.cluster);
+    let began = Instant::now();
+    set.cluster.kill_server(0);
+    set.nodes[primary].redis = None;
+    sleep(Duration::from_secs(8));
+    set.cluster.start_server(0);
+    await_write(&set);
+    let measured_ms = began.elapsed().as_millis() as u64;
+    traced.check(&set.cluster, "database_crashed", "crashed", measured_ms);
+    set.start_redis(primary);
+
+    // A power cut.
+    let primary = set.wait_well();
+    let began = Instant::now();
+    set.cluster.kill_server(0);
+    (set.nodes[primary].agent, set.nodes[primary].redis) = (None, None);
+    sleep(Duration::from_secs(8));
+    set.cluster.start_server(0);
+    set.start_redis(primary);
+    set.spawn_agent(primary);
+    await_write(&set);
+    let measured_ms = began.elapsed().as_millis() as u64;
+    traced.check(
+        &set.cluster,
+        "node_silent",
+        "frozen or unreachable",
+        measured_ms,
+    );
+}
+
+#[test]
 fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
     let Some((set, traced)) = start_redis() else {
         return;
@@ -413,6 +457,12 @@ fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
     agent.signal(Signal::STOP);
     sleep(Duration::from_secs(8));
     assert_eq!(set.redis(primary, &["set", "k", "1"]), "OK");
+    eventually("no alert says that it takes no writes", || {
+        let metrics = get(&set.cluster.endpoint(0), "/metrics");
+        metrics
+            .contains("quorate_shards_leaderless 0\n")
+            .then_some(())
+    });
     agent.signal(Signal::CONT);
     traced.check(&set.cluster, "agent_gave_up", "had served on without it", 0);
 

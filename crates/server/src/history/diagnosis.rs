@@ -148,11 +148,11 @@ fn outage(cause: OutageCause, began_ms: u64) -> Diagnosis {
 }
 
 impl Loss {
-    /// The beginning of an outage of the servers, if a TTL after it has brought this expiry.
+    /// The beginning of an outage of the servers that has hidden this loss until after its end.
     fn servers_down_since(&self, evidence: &Evidence) -> Option<u64> {
         let [began_ms, end_ms] = evidence.servers_outage?;
         let is_recent = end_ms + expired_within_ms(self.ttl_ms) >= self.at_ms;
-        (self.ending == Cause::Expired && is_recent).then_some(began_ms)
+        ((self.ending == Cause::Expired || self.is_database) && is_recent).then_some(began_ms)
     }
 
     /// The evidence of a stream, unless the session has gone on through another server since.
@@ -181,9 +181,21 @@ impl Loss {
         let trouble = (evidence.trouble.clone()).filter(|trouble| {
             (trouble.until_ms).is_none_or(|until_ms| until_ms + RECENT_MS >= self.at_ms)
         });
+        let hidden_since = self
+            .servers_down_since(evidence)
+            .filter(|_| !self.was_draining);
         match (self.ending, trouble) {
             (Cause::Expired, _) => self.of_silence(evidence),
             (Cause::Ordered | Cause::SessionRevoked, _) => outage(OutageCause::Forced, self.at_ms),
+            // No report of a database arrives while the servers are down.
+            (_, Some(trouble)) if let Some(began_ms) = hidden_since => Diagnosis::Outage {
+                cause: trouble.cause,
+                began_ms,
+                detail: trouble.detail,
+            },
+            (_, None) if let Some(began_ms) = hidden_since => {
+                outage(OutageCause::NodeSilent, began_ms)
+            }
             // Agents report a primary after a TTL without its writes.
             (Cause::Deposed, _) if self.is_database => {
                 outage(OutageCause::Deposed, self.at_ms.saturating_sub(self.ttl_ms))
@@ -319,6 +331,13 @@ mod tests {
         assert_eq!(expired(after(3_000)), Some((NodeSilent, 12_000)));
         assert_eq!(expired(after(4_500)), Some((NodeSilent, 13_500)));
         assert_eq!(expired(after(6_000)), Some((NodeSilent, 2_400)));
+        for ending in [Cause::Closed, Cause::Deposed, Cause::Failed] {
+            let of_database = Loss {
+                is_database: true,
+                ..loss(ending)
+            };
+            assert_eq!(found(of_database, &after(500)), Some((NodeSilent, 9_500)));
+        }
     }
 
     #[test]

@@ -3,11 +3,11 @@
 
 use quorate_coord::{Rule, State};
 use quorate_types::{
-    Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, Phase, SessionId,
-    WallTime,
+    Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, WallTime,
 };
 
 use super::diagnosis::{Diagnosis, Evidence, Loss, Silence};
+use super::interruptions::serves_without_agent;
 use super::outages::{self, Handover, Knowledge, Measured, leads, time_of};
 use super::{Failovers, lock};
 use crate::api::ApiState;
@@ -145,25 +145,10 @@ impl Failover {
         self.diagnosis = Some((diagnosis, knowledge));
     }
 
-    /// Healthy replicas answer no poll while they follow a primary that serves without its agent.
-    fn serves_on(&self, state: &State) -> bool {
-        let group = (self.tenures.first()).and_then(|(name, _)| state.group(name));
-        let poll = group.filter(|group| group.phase == Phase::Polling);
-        let is_healthy = |id: &SessionId| {
-            let node = state.session(*id).and_then(|session| session.node.as_ref());
-            node.is_some_and(|node| state.nodes().outage_of(node).is_none())
-        };
-        (self.loss.is_database && self.loss.ending == Cause::Expired)
-            && poll
-                .and_then(|group| group.tenure.as_ref())
-                .is_some_and(|poll| {
-                    poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)
-                })
-    }
-
     /// Dates the outage of a database from the end of its service, not from that of its agent.
     pub(super) fn follow_database(&mut self, state: &State, now_ms: u64) {
-        let serves_on = self.open > 0 && self.serves_on(state);
+        let group = (self.tenures.first()).and_then(|(name, _)| state.group(name));
+        let serves_on = self.open > 0 && group.is_some_and(|it| serves_without_agent(state, it));
         if serves_on {
             (self.has_served_on, self.loss.at_ms) = (true, now_ms);
         }

@@ -45,6 +45,8 @@ pub(super) struct Gaps {
     /// The last gap's end and length.
     last: Option<(u64, u64)>,
     exchange: Option<Exchange>,
+    /// How many gaps are not yet known to be outages, or this server's absence.
+    unsettled: usize,
     /// The beginning and the end of the last gap that was an outage.
     pub(super) last_outage: Option<[u64; 2]>,
     /// When the last leading server that was lost fell silent.
@@ -73,8 +75,14 @@ impl Gaps {
         let gap_ms = now_ms.saturating_sub(before_ms + HALF_INTERVAL_MS);
         (gap_ms >= GAP_MS_MIN).then(|| {
             self.last = Some((now_ms, gap_ms));
+            self.unsettled += 1;
             gap_ms
         })
+    }
+
+    /// Whether `last_outage` is up to date.
+    pub(super) fn is_settled(&self) -> bool {
+        self.unsettled == 0
     }
 
     /// The length of the gap that has ended around this time.
@@ -163,19 +171,27 @@ async fn await_announcement(api: &ApiState, gap: &Gap) -> Option<Knowledge> {
     None
 }
 
-/// Every server with a gap measures it, in case the leader does not last.
-async fn settle(api: Arc<ApiState>, mut gap: Gap) {
-    let Some(knowledge) = await_announcement(&api, &gap).await else {
-        return;
-    };
+/// Shortens a gap to what all servers agree on. `None` if that is no outage.
+async fn agree_on(api: &ApiState, gap: &mut Gap) -> Option<Knowledge> {
+    let knowledge = await_announcement(api, gap).await?;
     sleep(CORRECTION_TIME).await;
-    if let Some(exchange) = gap.exchange(&api) {
+    if let Some(exchange) = gap.exchange(api) {
         (gap.id.index, gap.length_ms) = (exchange.index, gap.length_ms.min(exchange.shortest_ms));
     }
     if gap.length_ms < GAP_MS_MIN {
-        return;
+        return None;
     }
     lock(&api.history.gaps).last_outage = Some([gap.end_ms - gap.length_ms, gap.end_ms]);
+    Some(knowledge)
+}
+
+/// Every server with a gap measures it, in case the leader does not last.
+async fn settle(api: Arc<ApiState>, mut gap: Gap) {
+    let knowledge = agree_on(&api, &mut gap).await;
+    lock(&api.history.gaps).unsettled -= 1;
+    let Some(knowledge) = knowledge else {
+        return;
+    };
     // A node that does not come back expires, and has an outage of its own.
     let expired_ms = gap.end_ms + expiry_wait_ms(&api.publisher.version().state);
     sleep(Duration::from_millis(

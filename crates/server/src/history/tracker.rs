@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use foldhash::HashMap;
 use opentelemetry::KeyValue;
 use quorate_coord::{Event, Group, State, TenureOf};
-use quorate_replica::AppliedEntry;
+use quorate_replica::{AppliedEntry, Next};
 use quorate_types::{Cause, GroupName, Outage, OutageId, Phase, SessionId, TraceId};
 use tokio::time::{Instant, sleep_until};
 
@@ -75,9 +74,7 @@ impl Tracker {
     fn on_entry(&mut self, at: &Moment<'_>) {
         let events = &at.entry.events;
         if (events.iter()).any(|event| matches!(event, Event::Transition { .. })) {
-            let history = &at.api.history;
-            let is_step = (lock(&history.events).dates).note(at.entry.cluster_time, at.now_ms);
-            history.has_news.fetch_or(is_step, Ordering::Relaxed);
+            at.api.history.note_date(at.entry.cluster_time, at.now_ms);
         }
         let mut ended = Vec::new();
         for event in events {
@@ -282,10 +279,11 @@ impl Tracker {
     fn advance(&mut self, api: &ApiState) {
         let (version, now_ms) = (api.publisher.version(), clock::wall().0);
         self.has_new = false;
+        let is_settled = lock(&api.history.gaps).is_settled();
         for (id, failover) in self.open.iter_mut().filter(|it| !it.1.has_first_record) {
             // Also after a step of the clock.
             let has_waited = failover.loss.at_ms.abs_diff(now_ms) >= EVIDENCE_MS;
-            if failover.diagnosis.is_none() && has_waited {
+            if failover.diagnosis.is_none() && has_waited && is_settled {
                 failover.diagnose(api, *id);
             }
             if failover.diagnosis.is_some() {
@@ -338,9 +336,26 @@ fn follow_batch(api: &Arc<ApiState>, entries: &[AppliedEntry]) {
     }
 }
 
+/// Waits until this server has caught up, and dates the first change that it has missed in the
+/// current term. That may follow an outage.
+async fn catch_up(api: &ApiState) {
+    let (_, mut place) = api.publisher.subscribe();
+    while api.contact.caught_up().await.is_err() {}
+    let version = api.publisher.version();
+    let (_, term) = version.state.applied();
+    while let Next::Batch(batch) = api.publisher.at(place) {
+        if let Some(first) = batch.applied.iter().find(|entry| entry.term == term) {
+            let age_ms = version.cluster_time_now().ms_since(first.cluster_time);
+            let unix_ms = clock::wall().0.saturating_sub(age_ms);
+            return api.history.note_date(first.cluster_time, unix_ms);
+        }
+        place = place.next();
+    }
+}
+
 pub(super) async fn follow_forever(api: Arc<ApiState>) {
     // Entries that are replayed at a start would be counted again.
-    while api.contact.caught_up().await.is_err() {}
+    catch_up(&api).await;
     let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
     loop {
         let (version, mut place) = api.publisher.subscribe();

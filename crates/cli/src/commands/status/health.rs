@@ -11,14 +11,16 @@ use crate::output::{self, counted};
 use crate::verdict::Verdict;
 
 /// How the codes of warnings begin that are not about the server that reports them.
-const OF_CLUSTER: [&str; 10] = [
+const OF_CLUSTER: [&str; 12] = [
     "agents_",
     "alarm",
     "degraded",
     "divergences_",
+    "leader_failed",
     "mode_",
     "nodes_",
     "operations_",
+    "primary_down",
     "restore_",
     "set_",
     "shards_",
@@ -188,11 +190,13 @@ async fn of_groups(client: &Client) -> Result<Option<String>, quorate_client::Er
     }))
 }
 
-/// A group that nobody contends in is idle, unless its last leader failed.
+/// A group that nobody contends in is idle, unless its last leader failed. The servers warn of
+/// databases, which may serve without a leader.
 fn lacks_leader(group: &GroupView) -> bool {
     let has_failed = matches!(
         group.state.vacancy,
         Some(Cause::Expired | Cause::WaitedOut | Cause::Overdue | Cause::Failed | Cause::Deposed)
     );
-    !group.state.phase.is_believed() && !group.deleting && (group.contenders > 0 || has_failed)
+    let is_exempt = group.deleting || group.spec.is_database();
+    !group.state.phase.is_believed() && !is_exempt && (group.contenders > 0 || has_failed)
 }
