@@ -59,9 +59,10 @@ impl Filter {
             )
         };
         let is_level = |word: &str| word.parse::<LevelFilter>().is_ok();
-        let has_level = text.split(',').map(str::trim).any(is_level);
+        let given = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+        let has_level = given.clone().any(is_level);
         let (mut kept, mut slips) = (Vec::new(), Vec::new());
-        for directive in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+        for directive in given {
             (directive.parse::<Directive>()).map_err(|error| describe(&error.to_string()))?;
             let module = directive.split(['=', '[']).next().unwrap_or_default();
             // Beside a level for all, a pair may name any crate.
@@ -167,7 +168,7 @@ mod tests {
             ("quorate_server=debug", "warn,quorate_server=debug", 0),
             ("info,mio=off", "info,mio=off", 0),
             ("warning", "warn", 1),
-            ("level=debug", "warn", 1),
+            ("level=debug,", "warn", 1),
             ("info,quorate-server=debug", "info", 1),
         ] {
             let filter = Filter::parse(text).unwrap();
