@@ -235,14 +235,26 @@ fn a_full_redis_is_named_and_keeps_its_role() {
         return;
     }
     let set = Set::started(3);
-    set.redis(0, &["config", "set", "maxmemory", "1"]);
-    eventually("the status warns", || {
-        let status = set.run(&["status", "db"]);
-        let text = status.out + &status.err;
-        text.contains("has reached `maxmemory`").then_some(())
-    });
-    set.redis(0, &["config", "set", "maxmemory", "0"]);
-    assert_eq!(set.wait_well(), 0);
+    for policy in ["noeviction", "volatile-lru"] {
+        set.redis(
+            0,
+            &[
+                "config",
+                "set",
+                "maxmemory",
+                "1",
+                "maxmemory-policy",
+                policy,
+            ],
+        );
+        eventually("the status warns", || {
+            let status = set.run(&["status", "db"]);
+            let text = status.out + &status.err;
+            text.contains("has reached `maxmemory`").then_some(())
+        });
+        set.redis(0, &["config", "set", "maxmemory", "0"]);
+        assert_eq!(set.wait_well(), 0);
+    }
 }
 
 #[test]

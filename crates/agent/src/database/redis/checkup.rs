@@ -60,7 +60,7 @@ async fn check(config: &RedisConfig, source: Option<String>) -> io::Result<Optio
                 .into(),
         ));
     };
-    if Info(text_of(&own.call(&["INFO", "memory"]).await?)).is_full() {
+    if Info(text_of(&own.call(&["INFO", "memory", "keyspace"]).await?)).is_full() {
         return Ok(Some(Status::IS_FULL.into()));
     }
     let Some((command, source)) = config.config_command().zip(source) else {

@@ -25,11 +25,16 @@ impl Info {
             .filter_map(|it| it.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok())
     }
 
-    /// Whether the section `memory` shows that writes are refused.
+    /// Whether the sections `memory` and `keyspace` show that writes are refused.
     pub(super) fn is_full(&self) -> bool {
         let bytes = |name| self.number(name).unwrap_or(0);
         let used = bytes("used_memory").saturating_sub(bytes("mem_not_counted_for_evict"));
-        self.text("maxmemory_policy") == "noeviction" && (1..used).contains(&bytes("maxmemory"))
+        let has_expiries = |id| !self.text(&format!("db{id}")).contains(",expires=0,");
+        let can_evict = match self.text("maxmemory_policy") {
+            "noeviction" => false,
+            policy => !policy.starts_with("volatile") || self.databases().any(has_expiries),
+        };
+        !can_evict && (1..used).contains(&bytes("maxmemory"))
     }
 
     pub(super) fn is_loading(&self) -> bool {
