@@ -116,6 +116,15 @@ fn a_team_sees_its_part_of_an_outage_of_many_groups() {
 }
 
 #[test]
+fn only_its_team_hears_of_a_failed_leader() {
+    let teams = Teams::start();
+    teams.run("ada", "access enable").ok();
+    assert_eq!(teams.run("db", "contend jobs/1 --name n1 -- false").code, 1);
+    teams.shows("status", "the last leader of jobs/1");
+    assert!(!teams.run("olga", "status").out.contains("has failed"));
+}
+
+#[test]
 fn a_dry_run_reads_no_keys_outside_the_range_to_delete() {
     let teams = Teams::start();
     // From `/app/` to `/app0`.

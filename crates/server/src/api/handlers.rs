@@ -172,10 +172,15 @@ impl ApiState {
 
     pub(super) async fn list_warnings(
         &self,
-        _caller: &Caller,
+        caller: &Caller,
     ) -> Result<Vec<api::Warning>, ApiError> {
         let status = self.replica_status().await?;
-        Ok(warnings::of(self, &status, &self.publisher.version()))
+        Ok(warnings::of(
+            self,
+            &status,
+            &self.publisher.version(),
+            caller,
+        ))
     }
 
     pub(super) async fn get_history(

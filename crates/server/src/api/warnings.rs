@@ -5,9 +5,11 @@ use std::time::Duration;
 use quorate_consensus::Role;
 use quorate_coord::{Criterion, Group, Overload, ShardHealth, State};
 use quorate_replica::{PlannerFault, Status};
-use quorate_types::{ClusterMode, GroupName};
+use quorate_types::{Action, ClusterMode, GroupName};
 use quorate_wire::api::Warning;
 
+use super::Caller;
+use crate::history::interruptions::left_by_a_crash;
 use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 use crate::upkeep;
@@ -131,14 +133,18 @@ fn of_stalled_databases(api: &super::ApiState, state: &State) -> Option<Warning>
     (!stalled.is_empty()).then(|| Warning::new("primary_down", message))
 }
 
-/// Such a group looks idle. Every role may read a status, so this names none.
-fn of_failed_commands(state: &State) -> Option<Warning> {
-    let count = crate::history::interruptions::left_by_a_crash(state).count();
-    let message = format!(
-        "the last leader has failed, and nobody contends, in {count} of the groups: see `quorate \
-         advise`, then start the service or delete the group"
-    );
-    (count > 0).then(|| Warning::new("leader_failed", message))
+/// Such a group looks idle. Names the first ten that the caller may see.
+pub(super) fn of_failed_leaders(state: &State, caller: &Caller) -> impl Iterator<Item = Warning> {
+    let may_view = |name: &&GroupName| {
+        crate::access::allow(state, &caller.principal, Action::View, Some(name.as_str())).is_ok()
+    };
+    let names = left_by_a_crash(state).map(|group| &group.key.name);
+    names.filter(may_view).take(10).map(|name| {
+        let message = format!(
+            "the last leader of {name} has failed, and nobody contends: start the service, or delete the group"
+        );
+        Warning::new("leader_failed", message)
+    })
 }
 
 pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
@@ -155,15 +161,22 @@ pub(super) fn of_alarms(version: &Version) -> impl Iterator<Item = Warning> {
     })
 }
 
-pub(super) fn of(api: &super::ApiState, status: &Status, version: &Version) -> Vec<Warning> {
+pub(super) fn of(
+    api: &super::ApiState,
+    status: &Status,
+    version: &Version,
+    caller: &Caller,
+) -> Vec<Warning> {
     let mut warnings = of_server(api, status);
     // All servers know this, and one line is enough.
     if status.role == Role::Leader {
         warnings.extend(of_stalled_databases(api, &version.state));
-        warnings.extend(of_failed_commands(&version.state));
+        warnings.extend(of_failed_leaders(&version.state, caller));
         warnings.extend(of_alarms(version));
         warnings.extend(of_restore(version));
-        warnings.extend(of_recoveries(version, |_| true));
+        warnings.extend(of_recoveries(version, |set| {
+            super::shards::may_view_set(&version.state, caller, set)
+        }));
         warnings.extend(of_mode(version.state.overload()));
         warnings.extend(of_shards(version.shard_health()));
         warnings.extend(of_divergences(super::divergences::count(&version.state)));

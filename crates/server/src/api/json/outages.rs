@@ -98,8 +98,8 @@ impl Ask {
         let (state, whole) = (&self.version.state, Arc::clone(&seen.outage));
         let now_ms = crate::clock::wall().0;
         let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
-        let named = (whole.tenures.iter().cloned()).filter(|it| self.allow(it.0.as_str()).is_ok());
-        let mut own = BTreeMap::from_iter(named);
+        let named = (whole.tenures.iter()).filter(|it| self.allow(it.0.as_str()).is_ok());
+        let mut own = BTreeMap::from_iter(named.cloned());
         let led = whole.id.session.and_then(|id| by_holder.get(&id));
         for group in led.into_iter().flatten() {
             own.extend(interrupted(&whole, group, date).map(|it| (group.key.name.clone(), it)));

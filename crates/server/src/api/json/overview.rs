@@ -115,6 +115,10 @@ impl Ask {
                 format!("node {} is being drained, and still leads", it.spec.name),
             )
         }));
+        all.extend(warnings::of_failed_leaders(
+            &self.version.state,
+            &self.caller,
+        ));
         all.extend(self.paused_databases());
         all.extend(warnings::of_recoveries(&self.version, |set| {
             shards::may_view_set(&self.version.state, &self.caller, set)
