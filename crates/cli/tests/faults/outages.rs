@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::support::collector::{Collector, attribute, environment, hex};
-use crate::support::redis_set::{Set, has_redis};
+use crate::support::redis_set::{Set, has_redis, module};
 use crate::support::{Cluster, Process, eventually, get, reserve_processes};
 
 /// A busy machine delays the start of a command, which no server sees.
@@ -184,7 +184,8 @@ fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
     all_servers_show_the_crash(&cluster);
     let status = cluster.run(&["status"]);
     let text = status.out + &status.err;
-    assert!(text.contains("the last leader has failed"), "{text}");
+    assert!(text.contains("the last leader of g has failed"), "{text}");
+    assert!(get(&cluster.endpoint(0), "/api/v1/overview").contains("leader_failed"));
 }
 
 #[test]
@@ -353,6 +354,7 @@ fn start_redis() -> Option<(Set, Traced)> {
         reserve_processes(6);
         let (cluster, traced) = start(1);
         let mut set = Set::prepare_on(cluster, 3);
+        (0..3).for_each(|n| set.configure_redis(n, &(module() + "appendonly yes\n")));
         set.create();
         (set, traced)
     })
@@ -432,11 +434,15 @@ fn a_redis_that_is_lost_while_the_servers_are_down_counts_from_their_outage() {
     let primary = set.wait_well();
     let began = Instant::now();
     set.cluster.kill_server(0);
-    (set.nodes[primary].agent, set.nodes[primary].redis) = (None, None);
+    for node in &mut set.nodes {
+        (node.agent, node.redis) = (None, None);
+    }
     sleep(Duration::from_secs(8));
     set.cluster.start_server(0);
-    set.start_redis(primary);
-    set.spawn_agent(primary);
+    for n in [1, 2, 0].map(|it| (primary + it) % 3) {
+        set.start_redis(n);
+        set.spawn_agent(n);
+    }
     await_write(&set);
     let measured_ms = began.elapsed().as_millis() as u64;
     traced.check(

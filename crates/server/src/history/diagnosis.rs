@@ -191,7 +191,7 @@ impl Loss {
             (_, Some(trouble)) if let Some(began_ms) = hidden_since => Diagnosis::Outage {
                 cause: trouble.cause,
                 began_ms,
-                detail: trouble.detail,
+                detail: "at most: it happened while the servers were down".to_owned(),
             },
             (_, None) if let Some(began_ms) = hidden_since => {
                 outage(OutageCause::NodeSilent, began_ms)

@@ -80,6 +80,12 @@ impl Gaps {
         })
     }
 
+    /// Whether a gap goes on, or has ended within this time.
+    pub(super) fn is_recent(&self, within_ms: u64, now_ms: u64) -> bool {
+        (self.confirmed_ms).is_some_and(|at_ms| at_ms + HALF_INTERVAL_MS + GAP_MS_MIN <= now_ms)
+            || (self.last).is_some_and(|(end_ms, _)| end_ms + within_ms >= now_ms)
+    }
+
     /// Whether `last_outage` is up to date.
     pub(super) fn is_settled(&self) -> bool {
         self.unsettled == 0

@@ -13,7 +13,7 @@ use quorate_replica::{AppliedEntry, Next};
 use quorate_types::{Cause, GroupName, Outage, OutageId, Phase, SessionId, TraceId};
 use tokio::time::{Instant, sleep_until};
 
-use super::diagnosis::Loss;
+use super::diagnosis::{Loss, expired_within_ms};
 use super::failover::Failover;
 use super::interruptions::{interrupted, led_again_at};
 use super::outages::{self, Knowledge, leads, time_of};
@@ -140,9 +140,16 @@ impl Tracker {
     fn open_gap(&mut self, at: &Moment<'_>, from: Phase, cause: Cause, tenure: &TenureOf) {
         let name = &tenure.key.group;
         let crash = lock(&at.api.history.crashes).remove(&tenure.key);
+        // After a power cut, new agents close all old sessions before they contend.
+        let is_power_cut = |group: &Group| {
+            let within_ms =
+                expired_within_ms(tenure.holder.map_or(0, |it| self.sessions.ttl_ms(it)));
+            group.spec.is_database() && lock(&at.api.history.gaps).is_recent(within_ms, at.now_ms)
+        };
         // A job that is done leaves its group on purpose.
-        let is_over =
-            |group: &Group| group.deleting || group.contenders.is_empty() && crash.is_none();
+        let is_over = |group: &Group| {
+            group.deleting || group.contenders.is_empty() && crash.is_none() && !is_power_cut(group)
+        };
         let is_left = || at.state.group(name).is_none_or(is_over);
         if self.gaps.len() >= GAPS_MAX || cause != Cause::Expired && is_left() {
             return;
