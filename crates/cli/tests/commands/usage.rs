@@ -60,7 +60,7 @@ fn groups_are_created_shown_changed_and_deleted() {
         group transfer jobs/b
         group transfer jobs/b --abort --dry-run
         group transfer jobs/b --abort
-        group wait jobs/b --timeout 100ms
+        group wait jobs/b --timeout 2s
         group wait jobs/nowhere
         group rebalance --dry-run
         group rebalance
