@@ -191,9 +191,12 @@ fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
 #[test]
 fn a_command_that_fails_does_not_spoil_the_handover_of_another_group() {
     let cluster = Cluster::single();
+    // Otherwise the servers move a group to the idle node before its command fails.
+    let create = ["group", "create", "x", "y", "--minimum-tenure", "10m"];
+    cluster.run(&create).ok();
     let script = "[ $QUORATE_GROUP = y ] && sleep 600; until [ -e fail ]; do sleep .1; done; false";
     let start = |name, script| {
-        let mut command = cluster.quorate(&["contend", "x", "y", "--create", "--name", name]);
+        let mut command = cluster.quorate(&["contend", "x", "y", "--name", name]);
         command.args(["--", "sh", "-c", script]);
         let node = Process::spawn(command.current_dir(cluster.directory()));
         eventually("it contends", || {
