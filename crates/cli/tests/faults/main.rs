@@ -49,4 +49,4 @@ mod snapshots;
 mod zookeeper;
 
 /// How many servers, nodes, agents and databases all running tests may have together.
-const PROCESSES_MAX: usize = 45;
+const PROCESSES_MAX: usize = 30;
