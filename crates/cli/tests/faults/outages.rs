@@ -191,7 +191,7 @@ fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
 #[test]
 fn a_command_that_fails_does_not_spoil_the_handover_of_another_group() {
     let cluster = Cluster::single();
-    // Otherwise the servers move a group to the idle node before its command fails.
+    // A long minimum tenure keeps the balancer from moving `x` to n2 before its command fails.
     let create = ["group", "create", "x", "y", "--minimum-tenure", "10m"];
     cluster.run(&create).ok();
     let script = "[ $QUORATE_GROUP = y ] && sleep 600; until [ -e fail ]; do sleep .1; done; false";
