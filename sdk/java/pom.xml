@@ -4,7 +4,7 @@
 
   <groupId>dev.quorate</groupId>
   <artifactId>quorate-client</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Quorate client</name>
   <description>Leader election with fencing tokens and handovers.</description>
 
