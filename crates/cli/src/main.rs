@@ -133,7 +133,6 @@ fn start(context: &Context, command: &Command) -> anyhow::Result<u8> {
     if keeps_state(command) {
         rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     }
-    quorate_server::install_crypto();
     let mut builder = match command {
         Command::Agent(_) => tokio::runtime::Builder::new_current_thread(),
         _ => tokio::runtime::Builder::new_multi_thread(),

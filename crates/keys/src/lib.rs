@@ -6,8 +6,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use quorate_types::{ReplicaId, Term};
-use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
 
 /// The secret key of a member. It never leaves the member's data directory.

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_keys::{MemberKey, PublicKey, Signature};
 use quorate_types::{ClusterId, ReplicaId};
-use ring::digest::{SHA256, digest};
 
 use crate::{Frontier, Hash};
 

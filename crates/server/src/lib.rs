@@ -52,7 +52,7 @@ pub use quorate_storage::{BackupCheck, backup_identity, past_owner, read_kept};
 pub use server::{Listeners, RunningServer, Server, StartError};
 pub use stop::StopReason;
 pub use threads::step::RoleView;
-pub use tls::{TlsError, certificate_expiry, install_crypto, provider as crypto_provider};
+pub use tls::{TlsError, certificate_expiry};
 
 /// The version of this software.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -11,12 +11,12 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::config::TlsFiles;
 
-mod crypto;
 mod names;
+#[cfg(test)]
+mod p521;
 mod port;
 mod subject;
 
-pub use crypto::{install_crypto, provider};
 pub(crate) use names::Names;
 pub(crate) use port::{Port, Ports};
 pub(crate) use subject::subject_of;
@@ -147,12 +147,10 @@ pub(crate) fn server_config(
         path: files.cert.clone(),
         source,
     };
-    let builder = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .map_err(config)?;
+    let builder = ServerConfig::builder();
     let builder = match &files.ca {
         Some(ca) => {
-            let verifier = WebPkiClientVerifier::builder_with_provider(roots(ca)?, provider())
+            let verifier = WebPkiClientVerifier::builder(roots(ca)?)
                 .build()
                 .map_err(|error| TlsError::Authority {
                     path: ca.clone(),
@@ -183,9 +181,7 @@ pub(crate) fn peer_client_config(files: &TlsFiles) -> Result<Arc<ClientConfig>, 
         .ca
         .as_ref()
         .expect("ServerConfig::check refuses peer TLS without an authority");
-    let built = ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .map_err(config)?
+    let built = ClientConfig::builder()
         .with_root_certificates(roots(ca)?)
         .with_client_auth_cert(certificates, key)
         .map_err(config)?;

@@ -31,8 +31,7 @@ const TCP_KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// small one, a few unread watches would block all other calls.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
-/// PEM contents for TLS. For keys on curve P-521, the program must install a default provider of
-/// rustls that supports them.
+/// PEM contents for TLS.
 #[derive(Clone, Default)]
 pub struct ClientTls {
     /// The CA certificate that verifies the servers. If it is empty, the system's roots do, or

@@ -18,12 +18,8 @@ use x509_parser::x509::X509Version;
 use super::{Stream, invalid, split_address};
 use trust::Trust;
 
-#[expect(
-    deprecated,
-    reason = "ring has no post-quantum key exchange, but builds with cargo alone"
-)]
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
 /// PEM files.

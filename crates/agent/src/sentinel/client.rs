@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use quorate_merge::matches_glob;
-use ring::digest::{SHA256, digest};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, sleep_until, timeout};
 

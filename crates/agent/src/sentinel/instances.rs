@@ -1,8 +1,8 @@
 //! Describes primaries, replicas and agents with the fields that Sentinel has for them. All values
 //! are strings.
 
+use aws_lc_rs::digest::{SHA256, digest};
 use quorate_failover::Status;
-use ring::digest::{SHA256, digest};
 
 use super::Port;
 use super::queries::{is_linked, is_usable, replicas};

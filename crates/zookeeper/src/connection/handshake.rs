@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use quorate_coord::tree::{PasswordHash, TreeCommand, TreeReply};
 use quorate_coord::{Command, Reply, RequestKey, State};
 use quorate_replica::Response;
 use quorate_types::{SessionId, Time};
-use ring::digest::{SHA256, digest};
 
 use crate::connection::call::Attempts;
 use crate::connection::serving::{Attachment, Serving};

@@ -125,9 +125,7 @@ impl Authority {
     fn verify(&self, certificate: &CertificateDer<'_>, now: Duration) -> anyhow::Result<()> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone())?;
-        let provider = quorate_server::crypto_provider();
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?;
+        let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build()?;
         verifier.verify_client_cert(certificate, &[], UnixTime::since_unix_epoch(now))?;
         Ok(())
     }
