@@ -11,11 +11,14 @@ use quorate_types::{ClusterTime, FeatureLevel, Revision};
 use crate::command::{Command, Subcommand};
 use crate::reply::excerpt;
 
-/// The level at which every cluster begins.
+/// The level of the empty state, at which every log begins.
 pub const FEATURE_LEVEL_FIRST: FeatureLevel = FeatureLevel(1);
 
+/// The lowest level at which a cluster serves. Levels below it are only replayed.
+pub const FEATURE_LEVEL_MIN: FeatureLevel = FeatureLevel(4);
+
 /// The highest level that this release can follow.
-pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(4);
+pub const FEATURE_LEVEL_MAX: FeatureLevel = FeatureLevel(5);
 
 /// Declares [`Rule`] from rows of a name and a level.
 macro_rules! rules {

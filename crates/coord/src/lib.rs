@@ -63,7 +63,7 @@ pub use groups::spread::SPREAD_DRAINS_MAX;
 pub use groups::standing::{DirectiveCursor, Place, Standing};
 pub use groups::tally::PollBlock;
 pub use kv::group_key::GROUP_KEYS_PREFIX;
-pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Now, Rule, format_of};
+pub use level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN, Now, Rule, format_of};
 pub use members::{Election, MemberStore};
 pub use nodes::agents::{Agent, AgentStore, KnownAgent};
 pub use nodes::{Nodes, Outage};

@@ -405,7 +405,7 @@ fn changes_of_roles_are_written_and_read_as_ever() {
 /// format.
 #[test]
 fn a_raise_beyond_what_this_release_can_follow_is_refused() {
-    let level = FeatureLevel(5);
+    let level = FeatureLevel(6);
     let raise = entries_of(vec![Command::RaiseFeatureLevel { level }]).pop();
     let mut bytes = encode_entry(&raise.unwrap());
     for found in [bytes[0], 5] {
@@ -414,8 +414,8 @@ fn a_raise_beyond_what_this_release_can_follow_is_refused() {
             decode_entry(&bytes).unwrap_err(),
             CodecError::Version {
                 what: "log entry",
-                found: 8,
-                supported: 7
+                found: 9,
+                supported: 8
             }
         );
     }
@@ -456,13 +456,13 @@ fn a_newer_format_says_so() {
         }
     );
     let mut bytes = encode_entry(&entries()[0]);
-    bytes[0] = 8;
+    bytes[0] = 9;
     assert_eq!(
         decode_entry(&bytes).unwrap_err(),
         CodecError::Version {
             what: "log entry",
-            found: 8,
-            supported: 7
+            found: 9,
+            supported: 8
         }
     );
 }
