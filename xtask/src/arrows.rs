@@ -65,6 +65,25 @@ const TABLE: &[Row] = &[
     ),
     row("store", &["client"]),
     row("kit", &[]),
+    row(
+        "frontend",
+        &["types", "text", "wire", "client", "server", "agent"],
+    ),
+    row(
+        "lab",
+        &[
+            "types",
+            "times",
+            "wire",
+            "client",
+            "agent",
+            "fence",
+            "store",
+            "kit",
+            "zookeeper",
+            "frontend",
+        ],
+    ),
     // The SDK's API uses `types` and `wire`; `member plan` gets quorum shapes from `consensus`.
     row(
         "cli",
@@ -82,7 +101,8 @@ const TABLE: &[Row] = &[
             "failover",
             "fence",
             "heap",
-            "store",
+            "frontend",
+            "lab",
             "kit",
             "zookeeper",
         ],

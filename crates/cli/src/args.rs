@@ -73,7 +73,7 @@ pub(crate) enum Command {
     ///
     /// Starts three servers and six nodes that contend in 1,000 groups, kills and pauses some of
     /// them, and compares the times at which each node believed that it led.
-    Demo(crate::demo::DemoArgs),
+    Demo(quorate_lab::DemoArgs),
     /// Say whether the cluster is healthy, and show its servers and groups.
     ///
     /// The first line is a verdict: healthy, needs attention, or unavailable. The exit code is 0
@@ -152,8 +152,8 @@ pub(crate) enum Command {
     #[command(visible_alias = "elect")]
     Contend(contend::ContendArgs),
     /// Measure the throughput and latency of Quorate's or etcd's servers.
-    #[command(after_help = crate::bench::HELP)]
-    Bench(crate::bench::BenchArgs),
+    #[command(after_help = quorate_lab::BENCH_HELP)]
+    Bench(quorate_lab::BenchArgs),
     /// Print a completion script for a shell.
     Completion(completion::CompletionArgs),
     /// Write man pages, one for each command.
@@ -168,11 +168,11 @@ pub(crate) enum Command {
     #[command(name = "__step", hide = true)]
     Step,
     #[command(name = "__demo-node", hide = true)]
-    DemoNode(crate::demo::node::NodeProcessArgs),
+    DemoNode(quorate_lab::NodeProcessArgs),
     #[command(name = "__demo-store", hide = true)]
-    DemoStoreNode(crate::demo::store::StoreNodeArgs),
+    DemoStoreNode(quorate_lab::StoreNodeArgs),
     #[command(name = "__demo-check", hide = true)]
-    DemoCheck(crate::demo::DemoCheckArgs),
+    DemoCheck(quorate_lab::DemoCheckArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]

@@ -20,7 +20,6 @@ pub(crate) mod kv;
 pub(crate) mod lease;
 pub(crate) mod lock;
 pub(crate) mod member;
-pub(crate) mod moves;
 pub(crate) mod node;
 pub(crate) mod op;
 pub(crate) mod overload;
@@ -50,8 +49,8 @@ pub(crate) fn run<'a>(
         Command::Server(server) => Box::pin(server.clone().run(context)),
         Command::Dev(dev) => Box::pin(dev.run(context)),
         Command::Demo(demo) => Box::pin(demo.run()),
-        Command::DemoNode(node) => Box::pin(node.run(context)),
-        Command::DemoStoreNode(node) => Box::pin(node.run(context)),
+        Command::DemoNode(node) => Box::pin(async { node.run(&context.for_lab()).await }),
+        Command::DemoStoreNode(node) => Box::pin(async { node.run(&context.for_lab()).await }),
         Command::Status(status) => Box::pin(status.run(context)),
         Command::Advise(advise) => Box::pin(advise.run(context)),
         Command::Group(group) => Box::pin(group.run(context)),

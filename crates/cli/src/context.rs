@@ -15,6 +15,7 @@ use crate::exit::{Code, Failure};
 use crate::flags::{Careful, DEFAULT_ENDPOINT, Global};
 use crate::host::{Profile, StateDir};
 use crate::input::{self, List};
+pub(crate) use crate::output::word;
 use crate::output::{self, Format};
 
 #[derive(Clone, Debug, Default)]
@@ -88,6 +89,14 @@ impl Context {
             profile_error: None,
             is_on_host: true,
         })
+    }
+
+    pub(crate) fn for_lab(&self) -> quorate_lab::Context {
+        quorate_lab::Context {
+            endpoints: self.endpoints.clone(),
+            user: (self.global.as_user.clone()).zip(self.global.as_password.clone()),
+            format: self.format(),
+        }
     }
 
     pub(crate) fn state_dir(&self) -> StateDir {
@@ -310,14 +319,5 @@ fn shorten(name: &str) -> String {
         name
     } else {
         name.chars().take(79).chain(['…']).collect()
-    }
-}
-
-/// The word that stands for an enum's value in JSON.
-pub(crate) fn word<T: Serialize>(value: &T) -> String {
-    match serde_json::to_value(value) {
-        Ok(serde_json::Value::String(word)) => word.to_lowercase(),
-        Ok(other) => other.to_string(),
-        Err(_) => "?".to_owned(),
     }
 }

@@ -6,32 +6,24 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
-mod aside;
-mod bench;
 mod certificate;
-mod clock;
 mod commands;
 mod context;
-mod demo;
-mod exit;
 mod files;
 mod flags;
 mod help;
 mod hint;
 mod host;
 mod input;
-mod logging;
-mod output;
 mod plan;
-mod signals;
 mod verdict;
-mod watching;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use mimalloc::MiMalloc;
 use quorate_agent::process;
+use quorate_frontend::{aside, clock, exit, logging, moves, output, plans, signals, watching};
 use quorate_heap::Metered;
 
 use args::{Cli, Command};
@@ -91,7 +83,7 @@ fn run(cli: Cli) -> anyhow::Result<u8> {
         Command::Man(man) => man.run(),
         Command::Version => commands::version::run(cli.global.output),
         Command::DemoCheck(check) => check.run(),
-        Command::Bench(bench) => bench.run(&Context::new(cli.global)),
+        Command::Bench(bench) => bench.run(&Context::new(cli.global).for_lab()),
         // These run servers of their own.
         command @ (Command::Server(_) | Command::Dev(_) | Command::Demo(_)) => {
             start(&Context::new(cli.global), &command)

@@ -3,18 +3,14 @@
 mod writes;
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_client::Client;
 use quorate_client::divergence::{Divergence, DivergenceOrder, Listing, SNAPSHOT_FILE, TailState};
 
 use crate::context::{Context, word};
-use crate::exit::{Code, Failure};
 use crate::flags::{Careful, duration};
 use crate::output::{self, Table, or_dash};
-pub(crate) use writes::open;
-
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+use quorate_frontend::tails::{find, open, open_directory, send_order};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct DivergenceArgs {
@@ -75,92 +71,6 @@ enum Verb {
     },
 }
 
-async fn find(client: &Client, id: u64) -> anyhow::Result<Divergence> {
-    let found = client
-        .divergences(None)
-        .await?
-        .into_iter()
-        .find(|it| it.id == id);
-    let missing = || {
-        Failure::new(Code::NotFound, format!("there is no divergence {id}"))
-            .with_hint("`quorate divergence list --all` shows them")
-    };
-    Ok(found.ok_or_else(missing)?)
-}
-
-/// Gives an order, and returns the divergence once its node has carried that out.
-pub(crate) async fn steer(
-    client: &Client,
-    divergence: &Divergence,
-    order: DivergenceOrder,
-    wait: Duration,
-) -> anyhow::Result<Divergence> {
-    let state = divergence.tail.state;
-    if order != DivergenceOrder::Abandon && state != TailState::Saved {
-        let failure = Failure::new(
-            Code::Conflict,
-            format!(
-                "divergence {} has no saved writes: its state is `{state}`",
-                divergence.id
-            ),
-        );
-        return Err(failure
-            .with_hint(format!("see `quorate divergence show {}`", divergence.id))
-            .into());
-    }
-    let revision = client.steer_divergence(divergence, order).await?.revision;
-    let (mut last, since) = (divergence.clone(), Instant::now());
-    loop {
-        // The order outlasts an outage of the servers.
-        if let Ok(found) = find(client, divergence.id).await {
-            last = found;
-            if last.order.is_none_or(|(_, it)| it != revision) {
-                break;
-            }
-        }
-        if since.elapsed() >= wait {
-            let why = last
-                .tail
-                .problem
-                .as_deref()
-                .map_or("it is busy or down".into(), quorate_text::printable);
-            let failure = Failure::new(
-                Code::Unknown,
-                format!("node {} has not finished the order: {why}", last.tail.node),
-            );
-            return Err(failure
-                .with_hint(format!(
-                    "the order stays in force; see `quorate divergence show {}`",
-                    last.id
-                ))
-                .into());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    let (code, why) = match (&last.tail.problem, last.tail.answered == revision) {
-        _ if order == DivergenceOrder::Abandon => return Ok(last),
-        (None, true) => return Ok(last),
-        // A merge that was under way has left nothing to do.
-        (None, false)
-            if order == DivergenceOrder::Merge
-                && last.tail.state == TailState::Resolved
-                && last.tail.answered < revision
-                && divergence.order.is_none_or(|it| it.0 == order) =>
-        {
-            return Ok(last);
-        }
-        (Some(why), true) => (Code::Failed, why.clone()),
-        (_, false) => (
-            Code::Unknown,
-            format!(
-                "another order or an automatic merge came between; it is {} with {}",
-                last.tail.state, last.tail.counts
-            ),
-        ),
-    };
-    Err(Failure::new(code, format!("divergence {}: {why}", last.id)).into())
-}
-
 impl DivergenceArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let client = context.client()?;
@@ -186,7 +96,7 @@ impl DivergenceArgs {
                 let mut done = find(&client, ordered.id).await?;
                 // Scripts may repeat the command.
                 if done.tail.state != TailState::Resolved {
-                    done = steer(&client, &done, order, ordered.wait).await?;
+                    done = send_order(&client, &done, order, ordered.wait).await?;
                 }
                 let text = match done.tail.preview {
                     Some(counts) => format!(
@@ -221,7 +131,7 @@ impl DivergenceArgs {
                 context
                     .confirm(*careful, &format!("Discard {what}?"))
                     .await?;
-                let done = steer(&client, &found, order, ordered.wait).await?;
+                let done = send_order(&client, &found, order, ordered.wait).await?;
                 context.done_lines(&done, describe(&done).lines())
             }
             Verb::Export {
@@ -231,10 +141,9 @@ impl DivergenceArgs {
             } => {
                 let reader = match (id, directory) {
                     (Some(id), _) => open(&find(&client, *id).await?, Listing::Outcomes)?,
-                    (None, directory) => writes::open_directory(
-                        &directory.clone().unwrap_or_default(),
-                        Listing::Outcomes,
-                    )?,
+                    (None, directory) => {
+                        open_directory(&directory.clone().unwrap_or_default(), Listing::Outcomes)?
+                    }
                 };
                 writes::export(reader, *held).map(|()| 0)
             }

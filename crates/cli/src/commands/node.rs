@@ -11,10 +11,10 @@ use quorate_client::{Client, ErrorKind};
 use quorate_types::{GroupName, NodeName};
 use serde::Serialize;
 
-use crate::commands::moves::{Move, human, median_and_max};
 use crate::context::{Context, node_name, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
+use crate::moves::{Move, human, median_and_max};
 use crate::output::{self, Table, labels, or_dash, text_or_dash};
 use crate::watching::{Change, Watching};
 

@@ -2,7 +2,6 @@
 
 mod file;
 mod pacing;
-pub(crate) mod plans;
 mod preview;
 mod show;
 mod start;

@@ -15,11 +15,11 @@ use serde::Serialize;
 use tokio::net::TcpStream;
 
 use crate::aside::{Aside, Kind};
-use crate::commands::moves::human;
 use crate::commands::status::ask_at;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
+use crate::moves::human;
 use crate::output;
 
 /// How long to wait for a server that may still run.

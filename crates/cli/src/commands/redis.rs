@@ -1,7 +1,7 @@
 //! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes
 //! are agents (docs/guides/redis.md).
 
-pub(crate) mod fence;
+mod fence;
 mod import;
 mod init;
 mod list;
@@ -19,17 +19,16 @@ use quorate_agent::database::{
 };
 use quorate_client::api::{AgentDetail, Done, GroupDetail};
 use quorate_client::{
-    ApiErrorKind, Client, ElectionPolicy, GroupName, GroupSpec, NodeHealth, NodeName,
-    RECOVERY_LABEL, ReplicaStatus, ShardSpec,
+    ApiErrorKind, Client, GroupName, NodeHealth, NodeName, ReplicaStatus, ShardSpec,
 };
+
+use quorate_frontend::sets::{new_spec, sized};
 
 use crate::commands::group::TransferArgs;
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 
-/// A declined or overdue switch is tried again after this long.
-const HANDOVER_DEADLINE_MS: u64 = 5_000;
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, clap::Args)]
@@ -223,21 +222,6 @@ fn is_healthy(agents: &[AgentDetail], node: &NodeName) -> bool {
     agent.is_some_and(|it| it.is_present && it.health == NodeHealth::Passing)
 }
 
-fn sized(mut spec: ShardSpec, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
-    if replicas <= acks {
-        let message = format!(
-            "`WAIT {acks}` needs at least {} Redis instances, not {replicas}",
-            acks + 1
-        );
-        return Err(Failure::usage(message).into());
-    }
-    spec.replicas = replicas;
-    spec.group.policy = ElectionPolicy::Freshest {
-        answers_min: Some(replicas - acks),
-    };
-    Ok(spec)
-}
-
 /// Refuses a node that has no database for the set.
 fn check_agent(agents: &[AgentDetail], node: &NodeName) -> anyhow::Result<()> {
     if agents
@@ -276,28 +260,6 @@ impl RedisArgs {
             Command::Import(args) => args.run(),
         }
     }
-}
-
-/// The spec of a new set.
-pub(crate) fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
-    let group = GroupSpec {
-        prefer: vec![
-            (FIRST_PRIMARY_LABEL.into(), primary.to_string()),
-            (RECOVERY_LABEL.into(), "true".into()),
-        ],
-        handover_deadline_ms: HANDOVER_DEADLINE_MS,
-        // A switch disconnects all clients, which is too costly for balancing leaders.
-        spread: false,
-        ..GroupSpec::default()
-    };
-    sized(
-        ShardSpec {
-            group,
-            ..ShardSpec::default()
-        },
-        replicas,
-        acks,
-    )
 }
 
 /// Whether a set was made by `redis create`.

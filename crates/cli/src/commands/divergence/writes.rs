@@ -1,48 +1,15 @@
 //! Shows a tail's writes. They are read from the node's files, because the servers never get them.
 
-use std::path::Path;
-
 use quorate_client::divergence::{
-    Divergence, Listing, Outcome, SNAPSHOT_FILE, TailReader, TailState, Verdict, Write,
+    Divergence, Listing, Outcome, TailReader, TailState, Verdict, Write,
 };
-use quorate_text::printable;
+use quorate_frontend::tails::open;
 use serde::Serialize;
 
-use crate::exit::{Code, Failure};
 use crate::output::{self, Table};
 
 const ROWS_MAX: usize = 20;
 const COMMAND_CHARS_MAX: usize = 70;
-
-pub(super) fn open_directory(directory: &Path, listing: Listing) -> Result<TailReader, Failure> {
-    let shown = printable(&directory.to_string_lossy()).into_owned();
-    if directory.join(SNAPSHOT_FILE).exists() {
-        let message =
-            format!("only a snapshot is saved: load `{shown}/{SNAPSHOT_FILE}` into a spare server");
-        return Err(Failure::new(Code::Conflict, message));
-    }
-    TailReader::open(directory, listing)
-        .map_err(|why| Failure::new(Code::Failed, format!("read the tail in `{shown}`: {why}")))
-}
-
-pub(crate) fn open(divergence: &Divergence, listing: Listing) -> Result<TailReader, Failure> {
-    let tail = &divergence.tail;
-    let opened = open_directory(Path::new(&tail.path), listing).and_then(|it| {
-        match it.report().is_same_tail(tail) {
-            true => Ok(it),
-            false => Err(Failure::new(
-                Code::NotFound,
-                "this host has another node's tail in that place",
-            )),
-        }
-    });
-    opened.map_err(|it| {
-        it.with_hint(format!(
-            "the files are on the host of {}, and only its user may read them",
-            tail.node
-        ))
-    })
-}
 
 /// A table of the first held writes after an empty line, or where to get it.
 pub(super) fn first_held(divergence: &Divergence, listing: Listing) -> String {

@@ -5,10 +5,10 @@ use quorate_client::api::{GroupState, Phase, TransferMode};
 use quorate_client::{Client, GroupName, NodeName};
 use serde::Serialize;
 
-use crate::commands::moves::{describe, human};
 use crate::context::{Context, group_name, node_name};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
+use crate::moves::{describe, human};
 use crate::output::{self, Format};
 use crate::watching::{Change, Watching};
 

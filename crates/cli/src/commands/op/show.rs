@@ -7,9 +7,9 @@ use quorate_client::{NodeHealth, OperationNumber};
 
 use super::{find, place, words};
 use crate::commands::approvals;
-use crate::commands::moves::human;
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
+use crate::moves::human;
 use crate::output::{self, Format, Table, or_dash};
 
 /// Most failed steps whose output `op show` prints unasked.

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use quorate_client::{Client, GroupName, OperationPacing, OperationPlan, StepCondition};
 
 use super::pacing::PacingArgs;
-use super::plans::{self, Rolling};
 use super::{file, place, words};
 use crate::context::{Context, group_name};
 use crate::exit::Failure;
 use crate::input::pair;
 use crate::output::{self, Table};
+use crate::plans::{self, Rolling};
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(super) enum Kind {

@@ -1,9 +1,8 @@
 //! `quorate redis fence`: writes out the module that the program carries.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::context::Context;
-use crate::exit::Failure;
 use crate::files;
 
 const MODULE: &[u8] = include_bytes!(env!("FENCE_MODULE"));
@@ -15,11 +14,6 @@ pub(super) struct FenceArgs {
     file: PathBuf,
 }
 
-/// Redis refuses a module that is not executable.
-pub(crate) fn write_module(path: &Path) -> Result<(), Failure> {
-    files::write(path, MODULE, 0o755)
-}
-
 impl FenceArgs {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let mut path = std::path::absolute(&self.file)?;
@@ -28,7 +22,8 @@ impl FenceArgs {
         }
         // Redis runs as another user, and has to pass the directories that this creates.
         rustix::process::umask(rustix::fs::Mode::WGRP | rustix::fs::Mode::WOTH);
-        write_module(&path).map_err(|failure| {
+        // Redis refuses a module that is not executable.
+        files::write(&path, MODULE, 0o755).map_err(|failure| {
             failure.with_hint("run it as root, or name another file: `quorate redis fence FILE`")
         })?;
         crate::output::note("add this line to `redis.conf`, and restart Redis:");
