@@ -10,7 +10,6 @@
 //! | `lock` | nothing; the running process holds its lock |
 
 mod file;
-mod tls;
 
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
@@ -19,8 +18,8 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use file::{DEFAULT_FILE, HOSTS, HostsFile, is_local};
 use serde::{Deserialize, Serialize};
-pub(crate) use tls::new_authority_key;
 
+use crate::authority::{Authority, Kind, Subject, Validity};
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
 
@@ -108,7 +107,8 @@ impl StateDir {
     /// Issues this host's certificate and stores its profile. It writes only what has changed, so
     /// that a host with a full disk still starts.
     pub(crate) fn install(&self, file: &HostsFile, host: &str) -> anyhow::Result<Profile> {
-        let (before, authority) = (self.profile()?, file.authority()?);
+        let (before, ca) = (self.profile()?, file.authority()?);
+        let authority = Authority::open(&ca)?;
         // A host whose server was never accepted may still correct its list of hosts.
         let founded = before.as_ref().filter(|_| self.member_mark().exists());
         let profile = Profile {
@@ -120,8 +120,15 @@ impl StateDir {
         };
         let is_current = before.as_ref() == Some(&profile);
         if !(is_current && self.ca().exists() && self.identity().exists()) {
-            files::write(&self.ca(), authority.certificate().as_bytes(), PRIVATE)?;
-            files::write(&self.identity(), authority.issue(host)?.as_bytes(), PRIVATE)?;
+            let subject = Subject {
+                kind: Kind::Server,
+                name: host.into(),
+                hosts: vec![host.into()],
+            };
+            let issued = authority.issue(&subject, Validity::ALWAYS)?;
+            let identity = issued.certificate + &issued.key;
+            files::write(&self.ca(), ca.certificate.as_bytes(), PRIVATE)?;
+            files::write(&self.identity(), identity.as_bytes(), PRIVATE)?;
             let text = toml::to_string(&profile)?;
             files::write(&self.profile_path(), text.as_bytes(), PRIVATE)?;
         }

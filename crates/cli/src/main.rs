@@ -6,6 +6,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
+mod authority;
 mod certificate;
 mod commands;
 mod context;

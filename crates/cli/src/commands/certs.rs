@@ -8,15 +8,12 @@ use quorate_types::Principal;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
 
+use crate::authority::{self, Authority, Kind, Pair, Subject, Validity};
 use crate::context::{Context, word};
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 use crate::output::{self, Table};
 use crate::{clock, files, input};
-
-mod authority;
-
-use authority::{Authority, Kind, Pair, Subject, Validity};
 
 /// The files of the CA are `ca.pem` and `ca.key`.
 const CA: &str = "ca";

@@ -13,8 +13,8 @@ use quorate_settings::{Mistake, Parsed, Reach, Reader};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::tls::Authority;
 use super::{Profile, StateDir};
+use crate::authority::{Authority, Pair};
 use crate::exit::Failure;
 use crate::input;
 
@@ -174,8 +174,8 @@ impl HostsFile {
         (self.authority().map(drop)).map_err(|error| format!("{error:#}"))
     }
 
-    pub(super) fn authority(&self) -> anyhow::Result<Authority> {
-        Authority::from_key(&self.authority_key).context("`authority_key` is no private key")
+    pub(super) fn authority(&self) -> anyhow::Result<Pair> {
+        Authority::of_hosts(&self.authority_key).context("`authority_key` is no private key")
     }
 
     fn redis_table(&self, set: &str) -> Option<&Table> {

@@ -12,7 +12,7 @@ use super::import::{ImportArgs, Imported};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
-use crate::host::{DEFAULT_FILE, HostsFile, new_authority_key};
+use crate::host::{DEFAULT_FILE, HostsFile};
 use crate::input::{self, List};
 use crate::output;
 
@@ -190,7 +190,7 @@ impl InitArgs {
             client_port: self.client_port,
             peer_port: self.peer_port,
             metrics_port: None,
-            authority_key: new_authority_key()?,
+            authority_key: crate::authority::new_key()?,
             sentinel: settings.sentinel,
             databases: settings.databases,
             slips: Vec::new(),

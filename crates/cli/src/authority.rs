@@ -1,4 +1,5 @@
-//! The CA of `quorate certs`, and what a certificate says about itself.
+//! The CA of `quorate certs` and of the hosts of `redis run`, and what a certificate says about
+//! itself.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ const BACKDATE: Duration = Duration::from_hours(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Ca,
     Server,
     Client,
@@ -32,48 +33,67 @@ pub(super) enum Kind {
 
 /// The holder of a certificate.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Subject {
-    pub(super) kind: Kind,
-    pub(super) name: String,
-    pub(super) hosts: Vec<String>,
+pub(crate) struct Subject {
+    pub(crate) kind: Kind,
+    pub(crate) name: String,
+    pub(crate) hosts: Vec<String>,
 }
 
 /// Since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Validity {
-    pub(super) now: Duration,
-    pub(super) end: Duration,
+pub(crate) struct Validity {
+    pub(crate) now: Duration,
+    pub(crate) end: Duration,
+}
+
+impl Validity {
+    /// From 1970 to about 4000, whatever the hosts' clocks say.
+    pub(crate) const ALWAYS: Self = Self {
+        now: Duration::ZERO,
+        end: Duration::from_hours(2_030 * 365 * 24),
+    };
 }
 
 /// A certificate and its private key, as PEM.
-pub(super) struct Pair {
-    pub(super) certificate: String,
-    pub(super) key: String,
+pub(crate) struct Pair {
+    pub(crate) certificate: String,
+    pub(crate) key: String,
 }
 
-pub(super) struct Authority {
+pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: CertificateDer<'static>,
     /// The CA's own expiry, since the Unix epoch.
-    pub(super) end: Duration,
+    pub(crate) end: Duration,
 }
 
 impl Authority {
     /// Makes the files of a new CA.
-    pub(super) fn generate(validity: Validity) -> anyhow::Result<Pair> {
+    pub(crate) fn generate(validity: Validity) -> anyhow::Result<Pair> {
         // A name of its own lets a file hold this CA and its successor.
-        let mut params = params(&format!("Quorate CA {:08x}", fastrand::u32(..)), validity);
+        let name = format!("Quorate CA {:08x}", fastrand::u32(..));
+        Self::self_signed(&name, &new_key()?, validity)
+    }
+
+    /// The CA of the hosts of `redis run`. They share only its key, from which each makes the
+    /// certificate. That does not expire, since whoever has the key could renew it.
+    pub(crate) fn of_hosts(key: &str) -> anyhow::Result<Pair> {
+        // Verifiers match a CA by its name and key, so hosts of all releases must agree.
+        Self::self_signed("Quorate hosts", key, Validity::ALWAYS)
+    }
+
+    fn self_signed(name: &str, key: &str, validity: Validity) -> anyhow::Result<Pair> {
+        let mut params = params(name, validity);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
         Ok(Pair {
-            certificate: params.self_signed(&key)?.pem(),
-            key: key.serialize_pem(),
+            certificate: params.self_signed(&KeyPair::from_pem(key)?)?.pem(),
+            key: key.to_owned(),
         })
     }
 
     /// Opens a CA, which another tool may have made.
-    pub(super) fn open(files: &Pair) -> anyhow::Result<Self> {
+    pub(crate) fn open(files: &Pair) -> anyhow::Result<Self> {
         let key = KeyPair::from_pem(&files.key).context(
             "the key is not an unencrypted PKCS #8 key; `openssl pkey` converts other formats",
         )?;
@@ -99,8 +119,13 @@ impl Authority {
         })
     }
 
+    /// The CA's public key, as PEM.
+    pub(crate) fn public_key(&self) -> String {
+        self.issuer.key().public_key_pem()
+    }
+
     /// Issues a certificate with a new key.
-    pub(super) fn issue(&self, subject: &Subject, validity: Validity) -> anyhow::Result<Pair> {
+    pub(crate) fn issue(&self, subject: &Subject, validity: Validity) -> anyhow::Result<Pair> {
         let mut params = params(&subject.name, validity);
         params.subject_alt_names = CertificateParams::new(subject.hosts.clone())?.subject_alt_names;
         params.is_ca = IsCa::ExplicitNoCa;
@@ -129,6 +154,11 @@ impl Authority {
         verifier.verify_client_cert(certificate, &[], UnixTime::since_unix_epoch(now))?;
         Ok(())
     }
+}
+
+/// A random private key, as PEM.
+pub(crate) fn new_key() -> anyhow::Result<String> {
+    Ok(KeyPair::generate()?.serialize_pem())
 }
 
 fn params(name: &str, validity: Validity) -> CertificateParams {
@@ -163,7 +193,7 @@ fn end_of(certificate: &X509Certificate<'_>) -> Duration {
 }
 
 /// The holder and the expiry of the first certificate in a PEM file, if it has one.
-pub(super) fn describe(pem: &[u8]) -> Option<(Subject, Duration)> {
+pub(crate) fn describe(pem: &[u8]) -> Option<(Subject, Duration)> {
     let der = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, certificate) = parse_x509_certificate(&der).ok()?;
     let names = certificate.subject_alternative_name().ok().flatten();
