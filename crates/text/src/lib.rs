@@ -106,6 +106,17 @@ mod tests {
     }
 
     #[test]
+    fn a_message_needs_its_fields_but_optional_ones_and_ignores_others() {
+        let read = |stored: &str| Text(stored.into()).message();
+        let nested = r#"{"why":{"kind":"transfer_leader","later":1},"kind":"cannot_resume"}"#;
+        let why = Box::new(Message::TransferLeader { to: None });
+        assert_eq!(read(nested), Some(Message::CannotResume { why }));
+        for stored in [r#"{"kind":"number"}"#, r#"{"kind":3}"#, "{}"] {
+            assert_eq!(read(stored), None, "{stored}");
+        }
+    }
+
+    #[test]
     fn a_title_cannot_pass_for_the_rest_of_its_sentence() {
         let cancelled = |title: &str| Message::OperationCancelled {
             operation: quorate_types::OperationNumber(1),

@@ -7,14 +7,55 @@ use quorate_types::{
     NodeAdmission, NodeName, OperationNumber, OperationOrder, Outage, Principal, ReplicaId,
     RequestId, SessionId, SessionKey, TailRange, TailState, TransferMode, WriteCounts,
 };
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::Field;
 
-/// A reason for a refusal or a pause, or a change for the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-pub enum Message {
+type Members = serde_json::Map<String, serde_json::Value>;
+
+/// Declares [`Message`], and how it is read.
+///
+/// Serde's reader of tagged enums copies its whole buffered deserializer for each variant, which
+/// makes megabytes of code. This one has a function for each type of field.
+macro_rules! messages {
+    ($(
+        $(#[$doc:meta])*
+        $variant:ident $({ $($(#[$field_doc:meta])* $field:ident: $type:ty,)* })?,
+    )*) => {
+        /// A reason for a refusal or a pause, or a change for the audit log.
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(tag = "kind", rename_all = "snake_case", try_from = "Members")]
+        pub enum Message {
+            $($(#[$doc])* $variant $({ $($(#[$field_doc])* $field: $type,)* })?,)*
+        }
+
+        #[derive(Deserialize)]
+        #[serde(variant_identifier, rename_all = "snake_case")]
+        enum Kind {
+            $($variant,)*
+        }
+
+        impl TryFrom<Members> for Message {
+            type Error = serde_json::Error;
+
+            fn try_from(mut members: Members) -> serde_json::Result<Self> {
+                Ok(match take(&mut members, "kind")? {
+                    $(Kind::$variant => Self::$variant $({
+                        $($field: take(&mut members, stringify!($field))?,)*
+                    })?,)*
+                })
+            }
+        }
+    };
+}
+
+/// A missing member reads as `null`, so only an `Option` may be missing.
+fn take<T: DeserializeOwned>(members: &mut Members, name: &str) -> serde_json::Result<T> {
+    serde_json::from_value(members.remove(name).unwrap_or_default())
+}
+
+messages! {
     // Values and limits.
     Quantity {
         of: Quantity,
