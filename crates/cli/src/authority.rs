@@ -150,7 +150,9 @@ impl Authority {
     fn verify(&self, certificate: &CertificateDer<'_>, now: Duration) -> anyhow::Result<()> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone())?;
-        let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build()?;
+        let provider = quorate_server::crypto_provider();
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?;
         verifier.verify_client_cert(certificate, &[], UnixTime::since_unix_epoch(now))?;
         Ok(())
     }

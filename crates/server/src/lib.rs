@@ -52,7 +52,7 @@ pub use quorate_storage::{BackupCheck, backup_identity, past_owner, read_kept};
 pub use server::{Listeners, RunningServer, Server, StartError};
 pub use stop::StopReason;
 pub use threads::step::RoleView;
-pub use tls::{TlsError, certificate_expiry};
+pub use tls::{TlsError, certificate_expiry, provider as crypto_provider};
 
 /// The version of this software.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

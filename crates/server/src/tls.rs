@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_types::{Principal, WallTime};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -20,6 +21,12 @@ mod subject;
 pub(crate) use names::Names;
 pub(crate) use port::{Port, Ports};
 pub(crate) use subject::subject_of;
+
+/// The cryptography of all TLS connections of a server.
+#[must_use]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
+}
 
 /// The earliest expiry among these certificates; `None` if none can be read.
 #[must_use]
@@ -147,10 +154,12 @@ pub(crate) fn server_config(
         path: files.cert.clone(),
         source,
     };
-    let builder = ServerConfig::builder();
+    let builder = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(config)?;
     let builder = match &files.ca {
         Some(ca) => {
-            let verifier = WebPkiClientVerifier::builder(roots(ca)?)
+            let verifier = WebPkiClientVerifier::builder_with_provider(roots(ca)?, provider())
                 .build()
                 .map_err(|error| TlsError::Authority {
                     path: ca.clone(),
@@ -181,7 +190,9 @@ pub(crate) fn peer_client_config(files: &TlsFiles) -> Result<Arc<ClientConfig>, 
         .ca
         .as_ref()
         .expect("ServerConfig::check refuses peer TLS without an authority");
-    let built = ClientConfig::builder()
+    let built = ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(config)?
         .with_root_certificates(roots(ca)?)
         .with_client_auth_cert(certificates, key)
         .map_err(config)?;

@@ -386,7 +386,10 @@ fn a_certificate_is_an_identity_for_acls() {
         (roots.add(CertificateDer::from_pem_file(file("own-ca.pem")).unwrap())).unwrap();
         let chain = vec![CertificateDer::from_pem_file(file(&format!("{who}.pem"))).unwrap()];
         let key = PrivateKeyDer::from_pem_file(file(&format!("{who}.key"))).unwrap();
-        let config = rustls::ClientConfig::builder().with_root_certificates(roots);
+        let config = rustls::ClientConfig::builder_with_provider(quorate_server::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots);
         let config = Arc::new(config.with_client_auth_cert(chain, key).unwrap());
         eventually("the server accepts the session", || {
             let name = "127.0.0.1".try_into().unwrap();

@@ -60,7 +60,9 @@ fn tls_config(args: &ZooKeeperArgs) -> anyhow::Result<Option<Arc<ClientConfig>>>
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(pem::<CertificateDer<'_>>(authority)?);
-    let builder = ClientConfig::builder().with_root_certificates(roots);
+    let builder = ClientConfig::builder_with_provider(quorate_server::crypto_provider())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots);
     let config = match args.from_cert.as_ref().zip(args.from_key.as_ref()) {
         Some((cert, key)) => builder
             .with_client_auth_cert(pem(cert)?, pem::<PrivateKeyDer<'_>>(key)?.swap_remove(0))
