@@ -136,8 +136,7 @@ impl Agent {
             .session
             .offer_agent(&about.0, &health, service_start)
             .await?;
-        *offered =
-            (answer.is_health_known || health == NodeHealth::Unchecked).then_some((about, health));
+        *offered = Some((about, health));
         Ok(Some(FencingToken(answer.revision.0)))
     }
 

@@ -14,7 +14,6 @@ use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::client::operations::may_be_too_new;
 use crate::error::Error;
 use crate::session::Session;
 
@@ -30,8 +29,6 @@ const TEXT_BYTES_MAX: usize = 512;
 pub struct Offered {
     /// The revision after the offer. Later orders have higher tokens.
     pub revision: Revision,
-    /// False below feature level 3: offer again later.
-    pub is_health_known: bool,
 }
 
 /// Tells people how far a step is.
@@ -223,20 +220,8 @@ impl Session {
         let offered = self
             .shared()
             .until_answered(|| client.offer_agent(session, agent, health, service_start, seq));
-        let (done, is_health_known) = match offered.await {
-            Err(error) if may_be_too_new(&error) => {
-                let offered = self
-                    .shared()
-                    .until_answered(|| client.offer_steps(session, agent.clone()));
-                (offered.await?, false)
-            }
-            offered => (offered?, true),
-        };
-        let revision = done.revision;
-        Ok(Offered {
-            revision,
-            is_health_known,
-        })
+        let revision = offered.await?.revision;
+        Ok(Offered { revision })
     }
 
     /// Like [`serve_steps`](Self::serve_steps), for an agent that has made its offer, keeps a

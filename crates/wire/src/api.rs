@@ -46,9 +46,8 @@ pub use error::{ApiError, ApiErrorKind};
 pub use group::{ContenderView, GroupState, GroupView, NodeSpec, NodeView};
 pub use insight::{GetHistory, HistoryDocument, ReplicaLag, ReportLag};
 pub use operation::{
-    AgentView, ListOperations, OfferSteps, OperationList, OperationStarted, OperationStatus,
-    OperationView, ReportStep, StartOperation, SteerOperation, StepOrders, StepStatus, StepView,
-    TakeSteps,
+    AgentView, ListOperations, OperationStarted, OperationStatus, OperationView, ReportStep,
+    StartOperation, SteerOperation, StepStatus, StepView, TakeSteps,
 };
 pub use operation_details::{
     AgentDetail, AgentOrder, AgentOrders, CancelOperation, EndStep, ExcludeNode, ForgetAgent,

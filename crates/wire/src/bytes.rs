@@ -51,8 +51,6 @@ as_protobuf! {
     Moving: reply::Rebalance,
     OperationStarted: reply::StartOperation,
     ListKeys: request::ListKeys,
-    ListOperations: request::ListOperations,
-    TakeSteps: request::TakeSteps,
     ReadRecord: request::ReadRecord,
     RecordPage: reply::ReadRecord,
 }
@@ -63,8 +61,6 @@ macro_rules! unless_shared {
     (Moving: $message:ty) => {};
     (OperationStarted: $message:ty) => {};
     (ListKeys: $message:ty) => {};
-    (ListOperations: $message:ty) => {};
-    (TakeSteps: $message:ty) => {};
     (ReadRecord: $message:ty) => {};
     (RecordPage: $message:ty) => {};
     ($plain:ty: $message:ty) => {

@@ -119,19 +119,10 @@ macro_rules! native_calls {
             // For all orders about operations, `apply` checks whose nodes they concern.
             StartOperation [User, Other]
             fn start_operation(StartOperation) -> OperationStarted { refuse(NO_OPERATIONS) }
-            /// Lists operations and agents.
-            ListOperations [Role(View), Read]
-            fn list_operations(ListOperations) -> OperationList { refuse(NO_OPERATIONS) }
             /// Steers an operation.
             SteerOperation [User, Other]
             fn steer_operation(SteerOperation) -> Done { refuse(NO_OPERATIONS) }
-            /// Offers to carry out steps on a node.
-            OfferSteps [Role(Contend), Vital]
-            fn offer_steps(OfferSteps) -> Done { refuse(NO_OPERATIONS) }
-            /// Returns what an agent is to do.
-            TakeSteps [Role(Contend), Vital]
-            fn take_steps(TakeSteps) -> StepOrders { refuse(NO_OPERATIONS) }
-            /// Reports what became of a step.
+            /// Reports how far a step is.
             ReportStep [Role(Contend), Vital]
             fn report_step(ReportStep) -> Done { refuse(NO_OPERATIONS) }
             /// Creates a set of shards.

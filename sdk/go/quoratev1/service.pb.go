@@ -3105,66 +3105,6 @@ func (x *ListOperationsRequest) GetNumber() uint64 {
 	return 0
 }
 
-type ListOperationsReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Operations    []*OperationView       `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
-	Agents        []*AgentView           `protobuf:"bytes,3,rep,name=agents,proto3" json:"agents,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListOperationsReply) Reset() {
-	*x = ListOperationsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[45]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListOperationsReply) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListOperationsReply) ProtoMessage() {}
-
-func (x *ListOperationsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[45]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListOperationsReply.ProtoReflect.Descriptor instead.
-func (*ListOperationsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{45}
-}
-
-func (x *ListOperationsReply) GetRevision() uint64 {
-	if x != nil {
-		return x.Revision
-	}
-	return 0
-}
-
-func (x *ListOperationsReply) GetOperations() []*OperationView {
-	if x != nil {
-		return x.Operations
-	}
-	return nil
-}
-
-func (x *ListOperationsReply) GetAgents() []*AgentView {
-	if x != nil {
-		return x.Agents
-	}
-	return nil
-}
-
 type SteerOperationRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Mutation *Mutation              `protobuf:"bytes,1,opt,name=mutation,proto3" json:"mutation,omitempty"`
@@ -3183,7 +3123,7 @@ type SteerOperationRequest struct {
 
 func (x *SteerOperationRequest) Reset() {
 	*x = SteerOperationRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[46]
+	mi := &file_quorate_v1_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3135,7 @@ func (x *SteerOperationRequest) String() string {
 func (*SteerOperationRequest) ProtoMessage() {}
 
 func (x *SteerOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[46]
+	mi := &file_quorate_v1_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3148,7 @@ func (x *SteerOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerOperationRequest.ProtoReflect.Descriptor instead.
 func (*SteerOperationRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SteerOperationRequest) GetMutation() *Mutation {
@@ -3315,66 +3255,6 @@ func (*SteerOperationRequest_Skip) isSteerOperationRequest_Order() {}
 
 func (*SteerOperationRequest_Abort) isSteerOperationRequest_Order() {}
 
-type OfferStepsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mutation      *Mutation              `protobuf:"bytes,1,opt,name=mutation,proto3" json:"mutation,omitempty"`
-	Session       *SessionKey            `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
-	Agent         *AgentView             `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *OfferStepsRequest) Reset() {
-	*x = OfferStepsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[47]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *OfferStepsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*OfferStepsRequest) ProtoMessage() {}
-
-func (x *OfferStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[47]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use OfferStepsRequest.ProtoReflect.Descriptor instead.
-func (*OfferStepsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{47}
-}
-
-func (x *OfferStepsRequest) GetMutation() *Mutation {
-	if x != nil {
-		return x.Mutation
-	}
-	return nil
-}
-
-func (x *OfferStepsRequest) GetSession() *SessionKey {
-	if x != nil {
-		return x.Session
-	}
-	return nil
-}
-
-func (x *OfferStepsRequest) GetAgent() *AgentView {
-	if x != nil {
-		return x.Agent
-	}
-	return nil
-}
-
 type TakeStepsRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session *SessionKey            `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -3386,7 +3266,7 @@ type TakeStepsRequest struct {
 
 func (x *TakeStepsRequest) Reset() {
 	*x = TakeStepsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[48]
+	mi := &file_quorate_v1_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3278,7 @@ func (x *TakeStepsRequest) String() string {
 func (*TakeStepsRequest) ProtoMessage() {}
 
 func (x *TakeStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[48]
+	mi := &file_quorate_v1_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3291,7 @@ func (x *TakeStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeStepsRequest.ProtoReflect.Descriptor instead.
 func (*TakeStepsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TakeStepsRequest) GetSession() *SessionKey {
@@ -3424,60 +3304,6 @@ func (x *TakeStepsRequest) GetSession() *SessionKey {
 func (x *TakeStepsRequest) GetKnown() uint64 {
 	if x != nil {
 		return x.Known
-	}
-	return 0
-}
-
-type TakeStepsReply struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// All that the agent is to do. It stops what is no longer among them.
-	Orders []*StepOrder `protobuf:"bytes,1,rep,name=orders,proto3" json:"orders,omitempty"`
-	// When any agent's orders changed last.
-	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TakeStepsReply) Reset() {
-	*x = TakeStepsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[49]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TakeStepsReply) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TakeStepsReply) ProtoMessage() {}
-
-func (x *TakeStepsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[49]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TakeStepsReply.ProtoReflect.Descriptor instead.
-func (*TakeStepsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{49}
-}
-
-func (x *TakeStepsReply) GetOrders() []*StepOrder {
-	if x != nil {
-		return x.Orders
-	}
-	return nil
-}
-
-func (x *TakeStepsReply) GetRevision() uint64 {
-	if x != nil {
-		return x.Revision
 	}
 	return 0
 }
@@ -3501,7 +3327,7 @@ type ReportStepRequest struct {
 
 func (x *ReportStepRequest) Reset() {
 	*x = ReportStepRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[50]
+	mi := &file_quorate_v1_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3339,7 @@ func (x *ReportStepRequest) String() string {
 func (*ReportStepRequest) ProtoMessage() {}
 
 func (x *ReportStepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[50]
+	mi := &file_quorate_v1_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3352,7 @@ func (x *ReportStepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStepRequest.ProtoReflect.Descriptor instead.
 func (*ReportStepRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{50}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReportStepRequest) GetMutation() *Mutation {
@@ -3635,7 +3461,7 @@ type CreateShardsRequest struct {
 
 func (x *CreateShardsRequest) Reset() {
 	*x = CreateShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[51]
+	mi := &file_quorate_v1_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3473,7 @@ func (x *CreateShardsRequest) String() string {
 func (*CreateShardsRequest) ProtoMessage() {}
 
 func (x *CreateShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[51]
+	mi := &file_quorate_v1_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3486,7 @@ func (x *CreateShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateShardsRequest.ProtoReflect.Descriptor instead.
 func (*CreateShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{51}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateShardsRequest) GetMutation() *Mutation {
@@ -3706,7 +3532,7 @@ type ListShardsRequest struct {
 
 func (x *ListShardsRequest) Reset() {
 	*x = ListShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[52]
+	mi := &file_quorate_v1_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3718,7 +3544,7 @@ func (x *ListShardsRequest) String() string {
 func (*ListShardsRequest) ProtoMessage() {}
 
 func (x *ListShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[52]
+	mi := &file_quorate_v1_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3731,7 +3557,7 @@ func (x *ListShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShardsRequest.ProtoReflect.Descriptor instead.
 func (*ListShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{52}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListShardsRequest) GetFreshness() *Freshness {
@@ -3777,7 +3603,7 @@ type ListShardsReply struct {
 
 func (x *ListShardsReply) Reset() {
 	*x = ListShardsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[53]
+	mi := &file_quorate_v1_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +3615,7 @@ func (x *ListShardsReply) String() string {
 func (*ListShardsReply) ProtoMessage() {}
 
 func (x *ListShardsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[53]
+	mi := &file_quorate_v1_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +3628,7 @@ func (x *ListShardsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListShardsReply.ProtoReflect.Descriptor instead.
 func (*ListShardsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{53}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListShardsReply) GetRevision() uint64 {
@@ -3857,7 +3683,7 @@ type SteerShardsRequest struct {
 
 func (x *SteerShardsRequest) Reset() {
 	*x = SteerShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[54]
+	mi := &file_quorate_v1_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3869,7 +3695,7 @@ func (x *SteerShardsRequest) String() string {
 func (*SteerShardsRequest) ProtoMessage() {}
 
 func (x *SteerShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[54]
+	mi := &file_quorate_v1_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3882,7 +3708,7 @@ func (x *SteerShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerShardsRequest.ProtoReflect.Descriptor instead.
 func (*SteerShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{54}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SteerShardsRequest) GetMutation() *Mutation {
@@ -3912,7 +3738,7 @@ type HostShardsRequest struct {
 
 func (x *HostShardsRequest) Reset() {
 	*x = HostShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[55]
+	mi := &file_quorate_v1_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +3750,7 @@ func (x *HostShardsRequest) String() string {
 func (*HostShardsRequest) ProtoMessage() {}
 
 func (x *HostShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[55]
+	mi := &file_quorate_v1_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +3763,7 @@ func (x *HostShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostShardsRequest.ProtoReflect.Descriptor instead.
 func (*HostShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{55}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HostShardsRequest) GetMutation() *Mutation {
@@ -3979,7 +3805,7 @@ type TakeShardsRequest struct {
 
 func (x *TakeShardsRequest) Reset() {
 	*x = TakeShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[56]
+	mi := &file_quorate_v1_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +3817,7 @@ func (x *TakeShardsRequest) String() string {
 func (*TakeShardsRequest) ProtoMessage() {}
 
 func (x *TakeShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[56]
+	mi := &file_quorate_v1_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +3830,7 @@ func (x *TakeShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeShardsRequest.ProtoReflect.Descriptor instead.
 func (*TakeShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{56}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TakeShardsRequest) GetSession() *SessionKey {
@@ -4038,7 +3864,7 @@ type TakeShardsReply struct {
 
 func (x *TakeShardsReply) Reset() {
 	*x = TakeShardsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[57]
+	mi := &file_quorate_v1_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +3876,7 @@ func (x *TakeShardsReply) String() string {
 func (*TakeShardsReply) ProtoMessage() {}
 
 func (x *TakeShardsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[57]
+	mi := &file_quorate_v1_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +3889,7 @@ func (x *TakeShardsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeShardsReply.ProtoReflect.Descriptor instead.
 func (*TakeShardsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{57}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TakeShardsReply) GetHosted() []*HostedShard {
@@ -4106,7 +3932,7 @@ type FinishMergeRequest struct {
 
 func (x *FinishMergeRequest) Reset() {
 	*x = FinishMergeRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[58]
+	mi := &file_quorate_v1_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +3944,7 @@ func (x *FinishMergeRequest) String() string {
 func (*FinishMergeRequest) ProtoMessage() {}
 
 func (x *FinishMergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[58]
+	mi := &file_quorate_v1_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +3957,7 @@ func (x *FinishMergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishMergeRequest.ProtoReflect.Descriptor instead.
 func (*FinishMergeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{58}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FinishMergeRequest) GetMutation() *Mutation {
@@ -4167,7 +3993,7 @@ type HostReplicasRequest struct {
 
 func (x *HostReplicasRequest) Reset() {
 	*x = HostReplicasRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[59]
+	mi := &file_quorate_v1_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4005,7 @@ func (x *HostReplicasRequest) String() string {
 func (*HostReplicasRequest) ProtoMessage() {}
 
 func (x *HostReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[59]
+	mi := &file_quorate_v1_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +4018,7 @@ func (x *HostReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostReplicasRequest.ProtoReflect.Descriptor instead.
 func (*HostReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{59}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *HostReplicasRequest) GetSession() *SessionKey {
@@ -4227,7 +4053,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[60]
+	mi := &file_quorate_v1_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4065,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[60]
+	mi := &file_quorate_v1_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4078,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{60}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReportReplicasRequest) GetSession() *SessionKey {
@@ -4281,7 +4107,7 @@ type ReportReplicasReply struct {
 
 func (x *ReportReplicasReply) Reset() {
 	*x = ReportReplicasReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[61]
+	mi := &file_quorate_v1_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4119,7 @@ func (x *ReportReplicasReply) String() string {
 func (*ReportReplicasReply) ProtoMessage() {}
 
 func (x *ReportReplicasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[61]
+	mi := &file_quorate_v1_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4132,7 @@ func (x *ReportReplicasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasReply.ProtoReflect.Descriptor instead.
 func (*ReportReplicasReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{61}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReportReplicasReply) GetRevision() uint64 {
@@ -4334,7 +4160,7 @@ type WatchRoutesRequest struct {
 
 func (x *WatchRoutesRequest) Reset() {
 	*x = WatchRoutesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[62]
+	mi := &file_quorate_v1_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4172,7 @@ func (x *WatchRoutesRequest) String() string {
 func (*WatchRoutesRequest) ProtoMessage() {}
 
 func (x *WatchRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[62]
+	mi := &file_quorate_v1_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4185,7 @@ func (x *WatchRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRoutesRequest.ProtoReflect.Descriptor instead.
 func (*WatchRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{62}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WatchRoutesRequest) GetSet() string {
@@ -4389,7 +4215,7 @@ type PageShardsRequest struct {
 
 func (x *PageShardsRequest) Reset() {
 	*x = PageShardsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[63]
+	mi := &file_quorate_v1_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4227,7 @@ func (x *PageShardsRequest) String() string {
 func (*PageShardsRequest) ProtoMessage() {}
 
 func (x *PageShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[63]
+	mi := &file_quorate_v1_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4240,7 @@ func (x *PageShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PageShardsRequest.ProtoReflect.Descriptor instead.
 func (*PageShardsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{63}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PageShardsRequest) GetFreshness() *Freshness {
@@ -4452,7 +4278,7 @@ type PageShardsReply struct {
 
 func (x *PageShardsReply) Reset() {
 	*x = PageShardsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[64]
+	mi := &file_quorate_v1_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4290,7 @@ func (x *PageShardsReply) String() string {
 func (*PageShardsReply) ProtoMessage() {}
 
 func (x *PageShardsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[64]
+	mi := &file_quorate_v1_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4303,7 @@ func (x *PageShardsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PageShardsReply.ProtoReflect.Descriptor instead.
 func (*PageShardsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{64}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PageShardsReply) GetRevision() uint64 {
@@ -4519,7 +4345,7 @@ type ListBlockedRequest struct {
 
 func (x *ListBlockedRequest) Reset() {
 	*x = ListBlockedRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[65]
+	mi := &file_quorate_v1_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4531,7 +4357,7 @@ func (x *ListBlockedRequest) String() string {
 func (*ListBlockedRequest) ProtoMessage() {}
 
 func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[65]
+	mi := &file_quorate_v1_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4544,7 +4370,7 @@ func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedRequest.ProtoReflect.Descriptor instead.
 func (*ListBlockedRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{65}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListBlockedRequest) GetFreshness() *Freshness {
@@ -4571,7 +4397,7 @@ type ListBlockedReply struct {
 
 func (x *ListBlockedReply) Reset() {
 	*x = ListBlockedReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	mi := &file_quorate_v1_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4409,7 @@ func (x *ListBlockedReply) String() string {
 func (*ListBlockedReply) ProtoMessage() {}
 
 func (x *ListBlockedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	mi := &file_quorate_v1_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4422,7 @@ func (x *ListBlockedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedReply.ProtoReflect.Descriptor instead.
 func (*ListBlockedReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{66}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListBlockedReply) GetRevision() uint64 {
@@ -4626,7 +4452,7 @@ type AcceptLossRequest struct {
 
 func (x *AcceptLossRequest) Reset() {
 	*x = AcceptLossRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[67]
+	mi := &file_quorate_v1_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +4464,7 @@ func (x *AcceptLossRequest) String() string {
 func (*AcceptLossRequest) ProtoMessage() {}
 
 func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[67]
+	mi := &file_quorate_v1_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +4477,7 @@ func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptLossRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{67}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AcceptLossRequest) GetMutation() *Mutation {
@@ -4690,7 +4516,7 @@ type ResizeSetRequest struct {
 
 func (x *ResizeSetRequest) Reset() {
 	*x = ResizeSetRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[68]
+	mi := &file_quorate_v1_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4702,7 +4528,7 @@ func (x *ResizeSetRequest) String() string {
 func (*ResizeSetRequest) ProtoMessage() {}
 
 func (x *ResizeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[68]
+	mi := &file_quorate_v1_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4715,7 +4541,7 @@ func (x *ResizeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeSetRequest.ProtoReflect.Descriptor instead.
 func (*ResizeSetRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{68}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ResizeSetRequest) GetMutation() *Mutation {
@@ -4763,7 +4589,7 @@ type ReleaseNameRequest struct {
 
 func (x *ReleaseNameRequest) Reset() {
 	*x = ReleaseNameRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[69]
+	mi := &file_quorate_v1_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4601,7 @@ func (x *ReleaseNameRequest) String() string {
 func (*ReleaseNameRequest) ProtoMessage() {}
 
 func (x *ReleaseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[69]
+	mi := &file_quorate_v1_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4614,7 @@ func (x *ReleaseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNameRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseNameRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{69}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReleaseNameRequest) GetMutation() *Mutation {
@@ -4814,7 +4640,7 @@ type GetOverloadRequest struct {
 
 func (x *GetOverloadRequest) Reset() {
 	*x = GetOverloadRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[70]
+	mi := &file_quorate_v1_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4826,7 +4652,7 @@ func (x *GetOverloadRequest) String() string {
 func (*GetOverloadRequest) ProtoMessage() {}
 
 func (x *GetOverloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[70]
+	mi := &file_quorate_v1_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4839,7 +4665,7 @@ func (x *GetOverloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOverloadRequest.ProtoReflect.Descriptor instead.
 func (*GetOverloadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{70}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetOverloadRequest) GetFreshness() *Freshness {
@@ -4863,7 +4689,7 @@ type GetOverloadReply struct {
 
 func (x *GetOverloadReply) Reset() {
 	*x = GetOverloadReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[71]
+	mi := &file_quorate_v1_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +4701,7 @@ func (x *GetOverloadReply) String() string {
 func (*GetOverloadReply) ProtoMessage() {}
 
 func (x *GetOverloadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[71]
+	mi := &file_quorate_v1_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +4714,7 @@ func (x *GetOverloadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOverloadReply.ProtoReflect.Descriptor instead.
 func (*GetOverloadReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{71}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetOverloadReply) GetMode() ClusterMode {
@@ -4930,7 +4756,7 @@ type PinModeRequest struct {
 
 func (x *PinModeRequest) Reset() {
 	*x = PinModeRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[72]
+	mi := &file_quorate_v1_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +4768,7 @@ func (x *PinModeRequest) String() string {
 func (*PinModeRequest) ProtoMessage() {}
 
 func (x *PinModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[72]
+	mi := &file_quorate_v1_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +4781,7 @@ func (x *PinModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinModeRequest.ProtoReflect.Descriptor instead.
 func (*PinModeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{72}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PinModeRequest) GetMutation() *Mutation {
@@ -4984,7 +4810,7 @@ type LimitRateRequest struct {
 
 func (x *LimitRateRequest) Reset() {
 	*x = LimitRateRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[73]
+	mi := &file_quorate_v1_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4996,7 +4822,7 @@ func (x *LimitRateRequest) String() string {
 func (*LimitRateRequest) ProtoMessage() {}
 
 func (x *LimitRateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[73]
+	mi := &file_quorate_v1_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5009,7 +4835,7 @@ func (x *LimitRateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitRateRequest.ProtoReflect.Descriptor instead.
 func (*LimitRateRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{73}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LimitRateRequest) GetMutation() *Mutation {
@@ -5044,7 +4870,7 @@ type ListDivergencesRequest struct {
 
 func (x *ListDivergencesRequest) Reset() {
 	*x = ListDivergencesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[74]
+	mi := &file_quorate_v1_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5056,7 +4882,7 @@ func (x *ListDivergencesRequest) String() string {
 func (*ListDivergencesRequest) ProtoMessage() {}
 
 func (x *ListDivergencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[74]
+	mi := &file_quorate_v1_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5069,7 +4895,7 @@ func (x *ListDivergencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDivergencesRequest.ProtoReflect.Descriptor instead.
 func (*ListDivergencesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{74}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListDivergencesRequest) GetFreshness() *Freshness {
@@ -5095,7 +4921,7 @@ type ListDivergencesReply struct {
 
 func (x *ListDivergencesReply) Reset() {
 	*x = ListDivergencesReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[75]
+	mi := &file_quorate_v1_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +4933,7 @@ func (x *ListDivergencesReply) String() string {
 func (*ListDivergencesReply) ProtoMessage() {}
 
 func (x *ListDivergencesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[75]
+	mi := &file_quorate_v1_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +4946,7 @@ func (x *ListDivergencesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDivergencesReply.ProtoReflect.Descriptor instead.
 func (*ListDivergencesReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{75}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListDivergencesReply) GetDivergences() []*Divergence {
@@ -5140,7 +4966,7 @@ type ReportTailRequest struct {
 
 func (x *ReportTailRequest) Reset() {
 	*x = ReportTailRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[76]
+	mi := &file_quorate_v1_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +4978,7 @@ func (x *ReportTailRequest) String() string {
 func (*ReportTailRequest) ProtoMessage() {}
 
 func (x *ReportTailRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[76]
+	mi := &file_quorate_v1_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +4991,7 @@ func (x *ReportTailRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTailRequest.ProtoReflect.Descriptor instead.
 func (*ReportTailRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{76}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReportTailRequest) GetMutation() *Mutation {
@@ -5195,7 +5021,7 @@ type SteerDivergenceRequest struct {
 
 func (x *SteerDivergenceRequest) Reset() {
 	*x = SteerDivergenceRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[77]
+	mi := &file_quorate_v1_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5033,7 @@ func (x *SteerDivergenceRequest) String() string {
 func (*SteerDivergenceRequest) ProtoMessage() {}
 
 func (x *SteerDivergenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[77]
+	mi := &file_quorate_v1_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5046,7 @@ func (x *SteerDivergenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerDivergenceRequest.ProtoReflect.Descriptor instead.
 func (*SteerDivergenceRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{77}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SteerDivergenceRequest) GetMutation() *Mutation {
@@ -5262,7 +5088,7 @@ type StartPacedOperationRequest struct {
 
 func (x *StartPacedOperationRequest) Reset() {
 	*x = StartPacedOperationRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[78]
+	mi := &file_quorate_v1_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5100,7 @@ func (x *StartPacedOperationRequest) String() string {
 func (*StartPacedOperationRequest) ProtoMessage() {}
 
 func (x *StartPacedOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[78]
+	mi := &file_quorate_v1_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5113,7 @@ func (x *StartPacedOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPacedOperationRequest.ProtoReflect.Descriptor instead.
 func (*StartPacedOperationRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{78}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StartPacedOperationRequest) GetMutation() *Mutation {
@@ -5324,7 +5150,7 @@ type DescribeOperationsReply struct {
 
 func (x *DescribeOperationsReply) Reset() {
 	*x = DescribeOperationsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[79]
+	mi := &file_quorate_v1_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5162,7 @@ func (x *DescribeOperationsReply) String() string {
 func (*DescribeOperationsReply) ProtoMessage() {}
 
 func (x *DescribeOperationsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[79]
+	mi := &file_quorate_v1_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5175,7 @@ func (x *DescribeOperationsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeOperationsReply.ProtoReflect.Descriptor instead.
 func (*DescribeOperationsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{79}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DescribeOperationsReply) GetRevision() uint64 {
@@ -5390,7 +5216,7 @@ type CancelOperationRequest struct {
 
 func (x *CancelOperationRequest) Reset() {
 	*x = CancelOperationRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[80]
+	mi := &file_quorate_v1_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5402,7 +5228,7 @@ func (x *CancelOperationRequest) String() string {
 func (*CancelOperationRequest) ProtoMessage() {}
 
 func (x *CancelOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[80]
+	mi := &file_quorate_v1_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5415,7 +5241,7 @@ func (x *CancelOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelOperationRequest.ProtoReflect.Descriptor instead.
 func (*CancelOperationRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{80}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CancelOperationRequest) GetMutation() *Mutation {
@@ -5443,7 +5269,7 @@ type ExcludeNodeRequest struct {
 
 func (x *ExcludeNodeRequest) Reset() {
 	*x = ExcludeNodeRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[81]
+	mi := &file_quorate_v1_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5455,7 +5281,7 @@ func (x *ExcludeNodeRequest) String() string {
 func (*ExcludeNodeRequest) ProtoMessage() {}
 
 func (x *ExcludeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[81]
+	mi := &file_quorate_v1_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5468,7 +5294,7 @@ func (x *ExcludeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcludeNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExcludeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{81}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExcludeNodeRequest) GetMutation() *Mutation {
@@ -5502,7 +5328,7 @@ type ForgetAgentRequest struct {
 
 func (x *ForgetAgentRequest) Reset() {
 	*x = ForgetAgentRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[82]
+	mi := &file_quorate_v1_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5340,7 @@ func (x *ForgetAgentRequest) String() string {
 func (*ForgetAgentRequest) ProtoMessage() {}
 
 func (x *ForgetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[82]
+	mi := &file_quorate_v1_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5353,7 @@ func (x *ForgetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetAgentRequest.ProtoReflect.Descriptor instead.
 func (*ForgetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{82}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ForgetAgentRequest) GetMutation() *Mutation {
@@ -5553,7 +5379,7 @@ type ListNodePrefixesRequest struct {
 
 func (x *ListNodePrefixesRequest) Reset() {
 	*x = ListNodePrefixesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[83]
+	mi := &file_quorate_v1_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5565,7 +5391,7 @@ func (x *ListNodePrefixesRequest) String() string {
 func (*ListNodePrefixesRequest) ProtoMessage() {}
 
 func (x *ListNodePrefixesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[83]
+	mi := &file_quorate_v1_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5578,7 +5404,7 @@ func (x *ListNodePrefixesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodePrefixesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodePrefixesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{83}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListNodePrefixesRequest) GetNode() string {
@@ -5597,7 +5423,7 @@ type ListNodePrefixesReply struct {
 
 func (x *ListNodePrefixesReply) Reset() {
 	*x = ListNodePrefixesReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[84]
+	mi := &file_quorate_v1_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5609,7 +5435,7 @@ func (x *ListNodePrefixesReply) String() string {
 func (*ListNodePrefixesReply) ProtoMessage() {}
 
 func (x *ListNodePrefixesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[84]
+	mi := &file_quorate_v1_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5622,7 +5448,7 @@ func (x *ListNodePrefixesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodePrefixesReply.ProtoReflect.Descriptor instead.
 func (*ListNodePrefixesReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{84}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListNodePrefixesReply) GetPrefixes() []string {
@@ -5641,7 +5467,7 @@ type ListSetAgentsRequest struct {
 
 func (x *ListSetAgentsRequest) Reset() {
 	*x = ListSetAgentsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[85]
+	mi := &file_quorate_v1_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5653,7 +5479,7 @@ func (x *ListSetAgentsRequest) String() string {
 func (*ListSetAgentsRequest) ProtoMessage() {}
 
 func (x *ListSetAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[85]
+	mi := &file_quorate_v1_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5666,7 +5492,7 @@ func (x *ListSetAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSetAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListSetAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{85}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListSetAgentsRequest) GetSet() string {
@@ -5685,7 +5511,7 @@ type ListSetAgentsReply struct {
 
 func (x *ListSetAgentsReply) Reset() {
 	*x = ListSetAgentsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[86]
+	mi := &file_quorate_v1_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +5523,7 @@ func (x *ListSetAgentsReply) String() string {
 func (*ListSetAgentsReply) ProtoMessage() {}
 
 func (x *ListSetAgentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[86]
+	mi := &file_quorate_v1_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +5536,7 @@ func (x *ListSetAgentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSetAgentsReply.ProtoReflect.Descriptor instead.
 func (*ListSetAgentsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{86}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListSetAgentsReply) GetAgents() []*AgentDetail {
@@ -5737,7 +5563,7 @@ type OfferAgentRequest struct {
 
 func (x *OfferAgentRequest) Reset() {
 	*x = OfferAgentRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[87]
+	mi := &file_quorate_v1_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5749,7 +5575,7 @@ func (x *OfferAgentRequest) String() string {
 func (*OfferAgentRequest) ProtoMessage() {}
 
 func (x *OfferAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[87]
+	mi := &file_quorate_v1_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5762,7 +5588,7 @@ func (x *OfferAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferAgentRequest.ProtoReflect.Descriptor instead.
 func (*OfferAgentRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{87}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *OfferAgentRequest) GetMutation() *Mutation {
@@ -5824,7 +5650,7 @@ type TakeOrdersReply struct {
 
 func (x *TakeOrdersReply) Reset() {
 	*x = TakeOrdersReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[88]
+	mi := &file_quorate_v1_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5836,7 +5662,7 @@ func (x *TakeOrdersReply) String() string {
 func (*TakeOrdersReply) ProtoMessage() {}
 
 func (x *TakeOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[88]
+	mi := &file_quorate_v1_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5849,7 +5675,7 @@ func (x *TakeOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeOrdersReply.ProtoReflect.Descriptor instead.
 func (*TakeOrdersReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{88}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TakeOrdersReply) GetOrders() []*AgentOrder {
@@ -5895,7 +5721,7 @@ type EndStepRequest struct {
 
 func (x *EndStepRequest) Reset() {
 	*x = EndStepRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[89]
+	mi := &file_quorate_v1_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5907,7 +5733,7 @@ func (x *EndStepRequest) String() string {
 func (*EndStepRequest) ProtoMessage() {}
 
 func (x *EndStepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[89]
+	mi := &file_quorate_v1_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5920,7 +5746,7 @@ func (x *EndStepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndStepRequest.ProtoReflect.Descriptor instead.
 func (*EndStepRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{89}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *EndStepRequest) GetMutation() *Mutation {
@@ -6047,7 +5873,7 @@ type ImportZnodesRequest struct {
 
 func (x *ImportZnodesRequest) Reset() {
 	*x = ImportZnodesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[90]
+	mi := &file_quorate_v1_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6059,7 +5885,7 @@ func (x *ImportZnodesRequest) String() string {
 func (*ImportZnodesRequest) ProtoMessage() {}
 
 func (x *ImportZnodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[90]
+	mi := &file_quorate_v1_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6072,7 +5898,7 @@ func (x *ImportZnodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportZnodesRequest.ProtoReflect.Descriptor instead.
 func (*ImportZnodesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{90}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ImportZnodesRequest) GetMutation() *Mutation {
@@ -6319,13 +6145,7 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"d\n" +
 	"\x15ListOperationsRequest\x123\n" +
 	"\tfreshness\x18\x01 \x01(\v2\x15.quorate.v1.FreshnessR\tfreshness\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\x9b\x01\n" +
-	"\x13ListOperationsReply\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\x129\n" +
-	"\n" +
-	"operations\x18\x02 \x03(\v2\x19.quorate.v1.OperationViewR\n" +
-	"operations\x12-\n" +
-	"\x06agents\x18\x03 \x03(\v2\x15.quorate.v1.AgentViewR\x06agents\"\xe2\x01\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xe2\x01\n" +
 	"\x15SteerOperationRequest\x120\n" +
 	"\bmutation\x18\x01 \x01(\v2\x14.quorate.v1.MutationR\bmutation\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
@@ -6334,17 +6154,10 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\x05retry\x18\x05 \x01(\bH\x00R\x05retry\x12\x14\n" +
 	"\x04skip\x18\x06 \x01(\rH\x00R\x04skip\x12\x16\n" +
 	"\x05abort\x18\a \x01(\bH\x00R\x05abortB\a\n" +
-	"\x05order\"\xa4\x01\n" +
-	"\x11OfferStepsRequest\x120\n" +
-	"\bmutation\x18\x01 \x01(\v2\x14.quorate.v1.MutationR\bmutation\x120\n" +
-	"\asession\x18\x02 \x01(\v2\x16.quorate.v1.SessionKeyR\asession\x12+\n" +
-	"\x05agent\x18\x03 \x01(\v2\x15.quorate.v1.AgentViewR\x05agent\"Z\n" +
+	"\x05order\"Z\n" +
 	"\x10TakeStepsRequest\x120\n" +
 	"\asession\x18\x01 \x01(\v2\x16.quorate.v1.SessionKeyR\asession\x12\x14\n" +
-	"\x05known\x18\x02 \x01(\x04R\x05known\"[\n" +
-	"\x0eTakeStepsReply\x12-\n" +
-	"\x06orders\x18\x01 \x03(\v2\x15.quorate.v1.StepOrderR\x06orders\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\x99\x02\n" +
+	"\x05known\x18\x02 \x01(\x04R\x05known\"\x99\x02\n" +
 	"\x11ReportStepRequest\x120\n" +
 	"\bmutation\x18\x01 \x01(\v2\x14.quorate.v1.MutationR\bmutation\x120\n" +
 	"\asession\x18\x02 \x01(\v2\x16.quorate.v1.SessionKeyR\asession\x12\x1c\n" +
@@ -6533,7 +6346,7 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\vClusterMode\x12\x1c\n" +
 	"\x18CLUSTER_MODE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13CLUSTER_MODE_NORMAL\x10\x01\x12\x19\n" +
-	"\x15CLUSTER_MODE_DEGRADED\x10\x022\x9c*\n" +
+	"\x15CLUSTER_MODE_DEGRADED\x10\x022\xb7(\n" +
 	"\aQuorate\x124\n" +
 	"\x04Node\x12\x12.quorate.v1.NodeUp\x1a\x14.quorate.v1.NodeDown(\x010\x01\x12J\n" +
 	"\fCreateGroups\x12\x1f.quorate.v1.CreateGroupsRequest\x1a\x19.quorate.v1.MutationReply\x12H\n" +
@@ -6570,12 +6383,8 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"ReadRecord\x12\x1d.quorate.v1.ReadRecordRequest\x1a\x1b.quorate.v1.ReadRecordReply\x12I\n" +
 	"\vQueryRecord\x12\x1d.quorate.v1.ReadRecordRequest\x1a\x1b.quorate.v1.ReadRecordReply\x12K\n" +
 	"\vProveRecord\x12\x1e.quorate.v1.ProveRecordRequest\x1a\x1c.quorate.v1.ProveRecordReply\x12T\n" +
-	"\x0eStartOperation\x12!.quorate.v1.StartOperationRequest\x1a\x1f.quorate.v1.StartOperationReply\x12T\n" +
-	"\x0eListOperations\x12!.quorate.v1.ListOperationsRequest\x1a\x1f.quorate.v1.ListOperationsReply\x12N\n" +
+	"\x0eStartOperation\x12!.quorate.v1.StartOperationRequest\x1a\x1f.quorate.v1.StartOperationReply\x12N\n" +
 	"\x0eSteerOperation\x12!.quorate.v1.SteerOperationRequest\x1a\x19.quorate.v1.MutationReply\x12F\n" +
-	"\n" +
-	"OfferSteps\x12\x1d.quorate.v1.OfferStepsRequest\x1a\x19.quorate.v1.MutationReply\x12E\n" +
-	"\tTakeSteps\x12\x1c.quorate.v1.TakeStepsRequest\x1a\x1a.quorate.v1.TakeStepsReply\x12F\n" +
 	"\n" +
 	"ReportStep\x12\x1d.quorate.v1.ReportStepRequest\x1a\x19.quorate.v1.MutationReply\x12J\n" +
 	"\fCreateShards\x12\x1f.quorate.v1.CreateShardsRequest\x1a\x19.quorate.v1.MutationReply\x12H\n" +
@@ -6636,7 +6445,7 @@ func file_quorate_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_quorate_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_quorate_v1_service_proto_goTypes = []any{
 	(ClusterMode)(0),                   // 0: quorate.v1.ClusterMode
 	(*Mutation)(nil),                   // 1: quorate.v1.Mutation
@@ -6684,156 +6493,151 @@ var file_quorate_v1_service_proto_goTypes = []any{
 	(*StartOperationRequest)(nil),      // 43: quorate.v1.StartOperationRequest
 	(*StartOperationReply)(nil),        // 44: quorate.v1.StartOperationReply
 	(*ListOperationsRequest)(nil),      // 45: quorate.v1.ListOperationsRequest
-	(*ListOperationsReply)(nil),        // 46: quorate.v1.ListOperationsReply
-	(*SteerOperationRequest)(nil),      // 47: quorate.v1.SteerOperationRequest
-	(*OfferStepsRequest)(nil),          // 48: quorate.v1.OfferStepsRequest
-	(*TakeStepsRequest)(nil),           // 49: quorate.v1.TakeStepsRequest
-	(*TakeStepsReply)(nil),             // 50: quorate.v1.TakeStepsReply
-	(*ReportStepRequest)(nil),          // 51: quorate.v1.ReportStepRequest
-	(*CreateShardsRequest)(nil),        // 52: quorate.v1.CreateShardsRequest
-	(*ListShardsRequest)(nil),          // 53: quorate.v1.ListShardsRequest
-	(*ListShardsReply)(nil),            // 54: quorate.v1.ListShardsReply
-	(*SteerShardsRequest)(nil),         // 55: quorate.v1.SteerShardsRequest
-	(*HostShardsRequest)(nil),          // 56: quorate.v1.HostShardsRequest
-	(*TakeShardsRequest)(nil),          // 57: quorate.v1.TakeShardsRequest
-	(*TakeShardsReply)(nil),            // 58: quorate.v1.TakeShardsReply
-	(*FinishMergeRequest)(nil),         // 59: quorate.v1.FinishMergeRequest
-	(*HostReplicasRequest)(nil),        // 60: quorate.v1.HostReplicasRequest
-	(*ReportReplicasRequest)(nil),      // 61: quorate.v1.ReportReplicasRequest
-	(*ReportReplicasReply)(nil),        // 62: quorate.v1.ReportReplicasReply
-	(*WatchRoutesRequest)(nil),         // 63: quorate.v1.WatchRoutesRequest
-	(*PageShardsRequest)(nil),          // 64: quorate.v1.PageShardsRequest
-	(*PageShardsReply)(nil),            // 65: quorate.v1.PageShardsReply
-	(*ListBlockedRequest)(nil),         // 66: quorate.v1.ListBlockedRequest
-	(*ListBlockedReply)(nil),           // 67: quorate.v1.ListBlockedReply
-	(*AcceptLossRequest)(nil),          // 68: quorate.v1.AcceptLossRequest
-	(*ResizeSetRequest)(nil),           // 69: quorate.v1.ResizeSetRequest
-	(*ReleaseNameRequest)(nil),         // 70: quorate.v1.ReleaseNameRequest
-	(*GetOverloadRequest)(nil),         // 71: quorate.v1.GetOverloadRequest
-	(*GetOverloadReply)(nil),           // 72: quorate.v1.GetOverloadReply
-	(*PinModeRequest)(nil),             // 73: quorate.v1.PinModeRequest
-	(*LimitRateRequest)(nil),           // 74: quorate.v1.LimitRateRequest
-	(*ListDivergencesRequest)(nil),     // 75: quorate.v1.ListDivergencesRequest
-	(*ListDivergencesReply)(nil),       // 76: quorate.v1.ListDivergencesReply
-	(*ReportTailRequest)(nil),          // 77: quorate.v1.ReportTailRequest
-	(*SteerDivergenceRequest)(nil),     // 78: quorate.v1.SteerDivergenceRequest
-	(*StartPacedOperationRequest)(nil), // 79: quorate.v1.StartPacedOperationRequest
-	(*DescribeOperationsReply)(nil),    // 80: quorate.v1.DescribeOperationsReply
-	(*CancelOperationRequest)(nil),     // 81: quorate.v1.CancelOperationRequest
-	(*ExcludeNodeRequest)(nil),         // 82: quorate.v1.ExcludeNodeRequest
-	(*ForgetAgentRequest)(nil),         // 83: quorate.v1.ForgetAgentRequest
-	(*ListNodePrefixesRequest)(nil),    // 84: quorate.v1.ListNodePrefixesRequest
-	(*ListNodePrefixesReply)(nil),      // 85: quorate.v1.ListNodePrefixesReply
-	(*ListSetAgentsRequest)(nil),       // 86: quorate.v1.ListSetAgentsRequest
-	(*ListSetAgentsReply)(nil),         // 87: quorate.v1.ListSetAgentsReply
-	(*OfferAgentRequest)(nil),          // 88: quorate.v1.OfferAgentRequest
-	(*TakeOrdersReply)(nil),            // 89: quorate.v1.TakeOrdersReply
-	(*EndStepRequest)(nil),             // 90: quorate.v1.EndStepRequest
-	(*ImportZnodesRequest)(nil),        // 91: quorate.v1.ImportZnodesRequest
-	nil,                                // 92: quorate.v1.HostShardsRequest.LoadsEntry
-	nil,                                // 93: quorate.v1.GetOverloadReply.RateLimitsEntry
-	(*GroupSpec)(nil),                  // 94: quorate.v1.GroupSpec
-	(*GroupView)(nil),                  // 95: quorate.v1.GroupView
-	(*ContenderView)(nil),              // 96: quorate.v1.ContenderView
-	(*GroupState)(nil),                 // 97: quorate.v1.GroupState
-	(*FaultReport)(nil),                // 98: quorate.v1.FaultReport
-	(Cause)(0),                         // 99: quorate.v1.Cause
-	(*NodeView)(nil),                   // 100: quorate.v1.NodeView
-	(NodeAdmission)(0),                 // 101: quorate.v1.NodeAdmission
-	(*UserRole)(nil),                   // 102: quorate.v1.UserRole
-	(*ApprovalRule)(nil),               // 103: quorate.v1.ApprovalRule
-	(*WaitingChange)(nil),              // 104: quorate.v1.WaitingChange
-	(*Override)(nil),                   // 105: quorate.v1.Override
-	(*OperationPlan)(nil),              // 106: quorate.v1.OperationPlan
-	(*OperationView)(nil),              // 107: quorate.v1.OperationView
-	(*AgentView)(nil),                  // 108: quorate.v1.AgentView
-	(*SessionKey)(nil),                 // 109: quorate.v1.SessionKey
-	(*StepOrder)(nil),                  // 110: quorate.v1.StepOrder
-	(*ShardSpec)(nil),                  // 111: quorate.v1.ShardSpec
-	(*ShardOrder)(nil),                 // 112: quorate.v1.ShardOrder
-	(*ShardSetView)(nil),               // 113: quorate.v1.ShardSetView
-	(*ShardHostView)(nil),              // 114: quorate.v1.ShardHostView
-	(*ShardView)(nil),                  // 115: quorate.v1.ShardView
-	(*ShardMove)(nil),                  // 116: quorate.v1.ShardMove
-	(*HostedShard)(nil),                // 117: quorate.v1.HostedShard
-	(*ShardKey)(nil),                   // 118: quorate.v1.ShardKey
-	(*ReplicaReport)(nil),              // 119: quorate.v1.ReplicaReport
-	(*ItemRefusal)(nil),                // 120: quorate.v1.ItemRefusal
-	(*SetHealth)(nil),                  // 121: quorate.v1.SetHealth
-	(*BlockedGroup)(nil),               // 122: quorate.v1.BlockedGroup
-	(*Divergence)(nil),                 // 123: quorate.v1.Divergence
-	(*TailReport)(nil),                 // 124: quorate.v1.TailReport
-	(DivergenceOrder)(0),               // 125: quorate.v1.DivergenceOrder
-	(*OperationPacing)(nil),            // 126: quorate.v1.OperationPacing
-	(*OperationDetail)(nil),            // 127: quorate.v1.OperationDetail
-	(*AgentDetail)(nil),                // 128: quorate.v1.AgentDetail
-	(*NodeHealth)(nil),                 // 129: quorate.v1.NodeHealth
-	(*AgentOrder)(nil),                 // 130: quorate.v1.AgentOrder
-	(*Znode)(nil),                      // 131: quorate.v1.Znode
-	(*NodeUp)(nil),                     // 132: quorate.v1.NodeUp
-	(*WatchGroupsRequest)(nil),         // 133: quorate.v1.WatchGroupsRequest
-	(*StatusRequest)(nil),              // 134: quorate.v1.StatusRequest
-	(*ListWarningsRequest)(nil),        // 135: quorate.v1.ListWarningsRequest
-	(*GetHistoryRequest)(nil),          // 136: quorate.v1.GetHistoryRequest
-	(*ReportLagRequest)(nil),           // 137: quorate.v1.ReportLagRequest
-	(*TransferLeaderRequest)(nil),      // 138: quorate.v1.TransferLeaderRequest
-	(*ChangeMembersRequest)(nil),       // 139: quorate.v1.ChangeMembersRequest
-	(*ContractRequest)(nil),            // 140: quorate.v1.ContractRequest
-	(*TreeStatusRequest)(nil),          // 141: quorate.v1.TreeStatusRequest
-	(*ListTreeSessionsRequest)(nil),    // 142: quorate.v1.ListTreeSessionsRequest
-	(*ListZnodesRequest)(nil),          // 143: quorate.v1.ListZnodesRequest
-	(*NodeDown)(nil),                   // 144: quorate.v1.NodeDown
-	(*WatchItem)(nil),                  // 145: quorate.v1.WatchItem
-	(*StatusReply)(nil),                // 146: quorate.v1.StatusReply
-	(*ListWarningsReply)(nil),          // 147: quorate.v1.ListWarningsReply
-	(*GetHistoryReply)(nil),            // 148: quorate.v1.GetHistoryReply
-	(*TransferLeaderReply)(nil),        // 149: quorate.v1.TransferLeaderReply
-	(*ChangeMembersReply)(nil),         // 150: quorate.v1.ChangeMembersReply
-	(*ContractReply)(nil),              // 151: quorate.v1.ContractReply
-	(*RouteUpdate)(nil),                // 152: quorate.v1.RouteUpdate
-	(*TreeStatusReply)(nil),            // 153: quorate.v1.TreeStatusReply
-	(*ListTreeSessionsReply)(nil),      // 154: quorate.v1.ListTreeSessionsReply
-	(*ListZnodesReply)(nil),            // 155: quorate.v1.ListZnodesReply
+	(*SteerOperationRequest)(nil),      // 46: quorate.v1.SteerOperationRequest
+	(*TakeStepsRequest)(nil),           // 47: quorate.v1.TakeStepsRequest
+	(*ReportStepRequest)(nil),          // 48: quorate.v1.ReportStepRequest
+	(*CreateShardsRequest)(nil),        // 49: quorate.v1.CreateShardsRequest
+	(*ListShardsRequest)(nil),          // 50: quorate.v1.ListShardsRequest
+	(*ListShardsReply)(nil),            // 51: quorate.v1.ListShardsReply
+	(*SteerShardsRequest)(nil),         // 52: quorate.v1.SteerShardsRequest
+	(*HostShardsRequest)(nil),          // 53: quorate.v1.HostShardsRequest
+	(*TakeShardsRequest)(nil),          // 54: quorate.v1.TakeShardsRequest
+	(*TakeShardsReply)(nil),            // 55: quorate.v1.TakeShardsReply
+	(*FinishMergeRequest)(nil),         // 56: quorate.v1.FinishMergeRequest
+	(*HostReplicasRequest)(nil),        // 57: quorate.v1.HostReplicasRequest
+	(*ReportReplicasRequest)(nil),      // 58: quorate.v1.ReportReplicasRequest
+	(*ReportReplicasReply)(nil),        // 59: quorate.v1.ReportReplicasReply
+	(*WatchRoutesRequest)(nil),         // 60: quorate.v1.WatchRoutesRequest
+	(*PageShardsRequest)(nil),          // 61: quorate.v1.PageShardsRequest
+	(*PageShardsReply)(nil),            // 62: quorate.v1.PageShardsReply
+	(*ListBlockedRequest)(nil),         // 63: quorate.v1.ListBlockedRequest
+	(*ListBlockedReply)(nil),           // 64: quorate.v1.ListBlockedReply
+	(*AcceptLossRequest)(nil),          // 65: quorate.v1.AcceptLossRequest
+	(*ResizeSetRequest)(nil),           // 66: quorate.v1.ResizeSetRequest
+	(*ReleaseNameRequest)(nil),         // 67: quorate.v1.ReleaseNameRequest
+	(*GetOverloadRequest)(nil),         // 68: quorate.v1.GetOverloadRequest
+	(*GetOverloadReply)(nil),           // 69: quorate.v1.GetOverloadReply
+	(*PinModeRequest)(nil),             // 70: quorate.v1.PinModeRequest
+	(*LimitRateRequest)(nil),           // 71: quorate.v1.LimitRateRequest
+	(*ListDivergencesRequest)(nil),     // 72: quorate.v1.ListDivergencesRequest
+	(*ListDivergencesReply)(nil),       // 73: quorate.v1.ListDivergencesReply
+	(*ReportTailRequest)(nil),          // 74: quorate.v1.ReportTailRequest
+	(*SteerDivergenceRequest)(nil),     // 75: quorate.v1.SteerDivergenceRequest
+	(*StartPacedOperationRequest)(nil), // 76: quorate.v1.StartPacedOperationRequest
+	(*DescribeOperationsReply)(nil),    // 77: quorate.v1.DescribeOperationsReply
+	(*CancelOperationRequest)(nil),     // 78: quorate.v1.CancelOperationRequest
+	(*ExcludeNodeRequest)(nil),         // 79: quorate.v1.ExcludeNodeRequest
+	(*ForgetAgentRequest)(nil),         // 80: quorate.v1.ForgetAgentRequest
+	(*ListNodePrefixesRequest)(nil),    // 81: quorate.v1.ListNodePrefixesRequest
+	(*ListNodePrefixesReply)(nil),      // 82: quorate.v1.ListNodePrefixesReply
+	(*ListSetAgentsRequest)(nil),       // 83: quorate.v1.ListSetAgentsRequest
+	(*ListSetAgentsReply)(nil),         // 84: quorate.v1.ListSetAgentsReply
+	(*OfferAgentRequest)(nil),          // 85: quorate.v1.OfferAgentRequest
+	(*TakeOrdersReply)(nil),            // 86: quorate.v1.TakeOrdersReply
+	(*EndStepRequest)(nil),             // 87: quorate.v1.EndStepRequest
+	(*ImportZnodesRequest)(nil),        // 88: quorate.v1.ImportZnodesRequest
+	nil,                                // 89: quorate.v1.HostShardsRequest.LoadsEntry
+	nil,                                // 90: quorate.v1.GetOverloadReply.RateLimitsEntry
+	(*GroupSpec)(nil),                  // 91: quorate.v1.GroupSpec
+	(*GroupView)(nil),                  // 92: quorate.v1.GroupView
+	(*ContenderView)(nil),              // 93: quorate.v1.ContenderView
+	(*GroupState)(nil),                 // 94: quorate.v1.GroupState
+	(*FaultReport)(nil),                // 95: quorate.v1.FaultReport
+	(Cause)(0),                         // 96: quorate.v1.Cause
+	(*NodeView)(nil),                   // 97: quorate.v1.NodeView
+	(NodeAdmission)(0),                 // 98: quorate.v1.NodeAdmission
+	(*UserRole)(nil),                   // 99: quorate.v1.UserRole
+	(*ApprovalRule)(nil),               // 100: quorate.v1.ApprovalRule
+	(*WaitingChange)(nil),              // 101: quorate.v1.WaitingChange
+	(*Override)(nil),                   // 102: quorate.v1.Override
+	(*OperationPlan)(nil),              // 103: quorate.v1.OperationPlan
+	(*SessionKey)(nil),                 // 104: quorate.v1.SessionKey
+	(*ShardSpec)(nil),                  // 105: quorate.v1.ShardSpec
+	(*ShardOrder)(nil),                 // 106: quorate.v1.ShardOrder
+	(*ShardSetView)(nil),               // 107: quorate.v1.ShardSetView
+	(*ShardHostView)(nil),              // 108: quorate.v1.ShardHostView
+	(*ShardView)(nil),                  // 109: quorate.v1.ShardView
+	(*ShardMove)(nil),                  // 110: quorate.v1.ShardMove
+	(*HostedShard)(nil),                // 111: quorate.v1.HostedShard
+	(*ShardKey)(nil),                   // 112: quorate.v1.ShardKey
+	(*ReplicaReport)(nil),              // 113: quorate.v1.ReplicaReport
+	(*ItemRefusal)(nil),                // 114: quorate.v1.ItemRefusal
+	(*SetHealth)(nil),                  // 115: quorate.v1.SetHealth
+	(*BlockedGroup)(nil),               // 116: quorate.v1.BlockedGroup
+	(*Divergence)(nil),                 // 117: quorate.v1.Divergence
+	(*TailReport)(nil),                 // 118: quorate.v1.TailReport
+	(DivergenceOrder)(0),               // 119: quorate.v1.DivergenceOrder
+	(*OperationPacing)(nil),            // 120: quorate.v1.OperationPacing
+	(*OperationDetail)(nil),            // 121: quorate.v1.OperationDetail
+	(*AgentDetail)(nil),                // 122: quorate.v1.AgentDetail
+	(*AgentView)(nil),                  // 123: quorate.v1.AgentView
+	(*NodeHealth)(nil),                 // 124: quorate.v1.NodeHealth
+	(*AgentOrder)(nil),                 // 125: quorate.v1.AgentOrder
+	(*Znode)(nil),                      // 126: quorate.v1.Znode
+	(*NodeUp)(nil),                     // 127: quorate.v1.NodeUp
+	(*WatchGroupsRequest)(nil),         // 128: quorate.v1.WatchGroupsRequest
+	(*StatusRequest)(nil),              // 129: quorate.v1.StatusRequest
+	(*ListWarningsRequest)(nil),        // 130: quorate.v1.ListWarningsRequest
+	(*GetHistoryRequest)(nil),          // 131: quorate.v1.GetHistoryRequest
+	(*ReportLagRequest)(nil),           // 132: quorate.v1.ReportLagRequest
+	(*TransferLeaderRequest)(nil),      // 133: quorate.v1.TransferLeaderRequest
+	(*ChangeMembersRequest)(nil),       // 134: quorate.v1.ChangeMembersRequest
+	(*ContractRequest)(nil),            // 135: quorate.v1.ContractRequest
+	(*TreeStatusRequest)(nil),          // 136: quorate.v1.TreeStatusRequest
+	(*ListTreeSessionsRequest)(nil),    // 137: quorate.v1.ListTreeSessionsRequest
+	(*ListZnodesRequest)(nil),          // 138: quorate.v1.ListZnodesRequest
+	(*NodeDown)(nil),                   // 139: quorate.v1.NodeDown
+	(*WatchItem)(nil),                  // 140: quorate.v1.WatchItem
+	(*StatusReply)(nil),                // 141: quorate.v1.StatusReply
+	(*ListWarningsReply)(nil),          // 142: quorate.v1.ListWarningsReply
+	(*GetHistoryReply)(nil),            // 143: quorate.v1.GetHistoryReply
+	(*TransferLeaderReply)(nil),        // 144: quorate.v1.TransferLeaderReply
+	(*ChangeMembersReply)(nil),         // 145: quorate.v1.ChangeMembersReply
+	(*ContractReply)(nil),              // 146: quorate.v1.ContractReply
+	(*RouteUpdate)(nil),                // 147: quorate.v1.RouteUpdate
+	(*TreeStatusReply)(nil),            // 148: quorate.v1.TreeStatusReply
+	(*ListTreeSessionsReply)(nil),      // 149: quorate.v1.ListTreeSessionsReply
+	(*ListZnodesReply)(nil),            // 150: quorate.v1.ListZnodesReply
 }
 var file_quorate_v1_service_proto_depIdxs = []int32{
-	94,  // 0: quorate.v1.NamedSpec.spec:type_name -> quorate.v1.GroupSpec
+	91,  // 0: quorate.v1.NamedSpec.spec:type_name -> quorate.v1.GroupSpec
 	1,   // 1: quorate.v1.CreateGroupsRequest.mutation:type_name -> quorate.v1.Mutation
 	4,   // 2: quorate.v1.CreateGroupsRequest.groups:type_name -> quorate.v1.NamedSpec
 	1,   // 3: quorate.v1.UpdateGroupRequest.mutation:type_name -> quorate.v1.Mutation
-	94,  // 4: quorate.v1.UpdateGroupRequest.spec:type_name -> quorate.v1.GroupSpec
+	91,  // 4: quorate.v1.UpdateGroupRequest.spec:type_name -> quorate.v1.GroupSpec
 	1,   // 5: quorate.v1.DeleteGroupRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 6: quorate.v1.GetGroupRequest.freshness:type_name -> quorate.v1.Freshness
-	95,  // 7: quorate.v1.GetGroupReply.group:type_name -> quorate.v1.GroupView
-	96,  // 8: quorate.v1.GetGroupReply.contenders:type_name -> quorate.v1.ContenderView
+	92,  // 7: quorate.v1.GetGroupReply.group:type_name -> quorate.v1.GroupView
+	93,  // 8: quorate.v1.GetGroupReply.contenders:type_name -> quorate.v1.ContenderView
 	2,   // 9: quorate.v1.ListGroupsRequest.freshness:type_name -> quorate.v1.Freshness
-	95,  // 10: quorate.v1.ListGroupsReply.groups:type_name -> quorate.v1.GroupView
+	92,  // 10: quorate.v1.ListGroupsReply.groups:type_name -> quorate.v1.GroupView
 	2,   // 11: quorate.v1.ExplainGroupRequest.freshness:type_name -> quorate.v1.Freshness
-	97,  // 12: quorate.v1.ExplainGroupReply.state:type_name -> quorate.v1.GroupState
+	94,  // 12: quorate.v1.ExplainGroupReply.state:type_name -> quorate.v1.GroupState
 	14,  // 13: quorate.v1.ExplainGroupReply.contenders:type_name -> quorate.v1.ContenderVerdict
 	15,  // 14: quorate.v1.ExplainGroupReply.history:type_name -> quorate.v1.PastTenure
-	98,  // 15: quorate.v1.ExplainGroupReply.fault_reports:type_name -> quorate.v1.FaultReport
-	99,  // 16: quorate.v1.PastTenure.cause:type_name -> quorate.v1.Cause
-	99,  // 17: quorate.v1.PastTenure.revoked_for:type_name -> quorate.v1.Cause
-	98,  // 18: quorate.v1.PastTenure.fault_reports:type_name -> quorate.v1.FaultReport
+	95,  // 15: quorate.v1.ExplainGroupReply.fault_reports:type_name -> quorate.v1.FaultReport
+	96,  // 16: quorate.v1.PastTenure.cause:type_name -> quorate.v1.Cause
+	96,  // 17: quorate.v1.PastTenure.revoked_for:type_name -> quorate.v1.Cause
+	95,  // 18: quorate.v1.PastTenure.fault_reports:type_name -> quorate.v1.FaultReport
 	1,   // 19: quorate.v1.TransferGroupRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 20: quorate.v1.AbortTransferRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 21: quorate.v1.RebalanceRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 22: quorate.v1.ListNodesRequest.freshness:type_name -> quorate.v1.Freshness
-	100, // 23: quorate.v1.ListNodesReply.nodes:type_name -> quorate.v1.NodeView
+	97,  // 23: quorate.v1.ListNodesReply.nodes:type_name -> quorate.v1.NodeView
 	1,   // 24: quorate.v1.AdmitNodeRequest.mutation:type_name -> quorate.v1.Mutation
-	101, // 25: quorate.v1.AdmitNodeRequest.admission:type_name -> quorate.v1.NodeAdmission
+	98,  // 25: quorate.v1.AdmitNodeRequest.admission:type_name -> quorate.v1.NodeAdmission
 	1,   // 26: quorate.v1.RevokeSessionRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 27: quorate.v1.ChangeAccessRequest.mutation:type_name -> quorate.v1.Mutation
-	102, // 28: quorate.v1.ChangeAccessRequest.grant:type_name -> quorate.v1.UserRole
-	102, // 29: quorate.v1.ChangeAccessRequest.revoke:type_name -> quorate.v1.UserRole
-	103, // 30: quorate.v1.ChangeAccessRequest.require:type_name -> quorate.v1.ApprovalRule
+	99,  // 28: quorate.v1.ChangeAccessRequest.grant:type_name -> quorate.v1.UserRole
+	99,  // 29: quorate.v1.ChangeAccessRequest.revoke:type_name -> quorate.v1.UserRole
+	100, // 30: quorate.v1.ChangeAccessRequest.require:type_name -> quorate.v1.ApprovalRule
 	42,  // 31: quorate.v1.ChangeAccessRequest.recorded_keys:type_name -> quorate.v1.RecordedKeys
 	2,   // 32: quorate.v1.ListAccessRequest.freshness:type_name -> quorate.v1.Freshness
-	102, // 33: quorate.v1.ListAccessReply.roles:type_name -> quorate.v1.UserRole
-	103, // 34: quorate.v1.ListAccessReply.rules:type_name -> quorate.v1.ApprovalRule
+	99,  // 33: quorate.v1.ListAccessReply.roles:type_name -> quorate.v1.UserRole
+	100, // 34: quorate.v1.ListAccessReply.rules:type_name -> quorate.v1.ApprovalRule
 	2,   // 35: quorate.v1.ListChangesRequest.freshness:type_name -> quorate.v1.Freshness
-	104, // 36: quorate.v1.ListChangesReply.waiting:type_name -> quorate.v1.WaitingChange
-	105, // 37: quorate.v1.ListChangesReply.overrides:type_name -> quorate.v1.Override
+	101, // 36: quorate.v1.ListChangesReply.waiting:type_name -> quorate.v1.WaitingChange
+	102, // 37: quorate.v1.ListChangesReply.overrides:type_name -> quorate.v1.Override
 	1,   // 38: quorate.v1.DecideChangeRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 39: quorate.v1.ListKeysRequest.freshness:type_name -> quorate.v1.Freshness
 	36,  // 40: quorate.v1.ListKeysReply.keys:type_name -> quorate.v1.MemberKey
@@ -6841,225 +6645,213 @@ var file_quorate_v1_service_proto_depIdxs = []int32{
 	38,  // 42: quorate.v1.ReadRecordRequest.about:type_name -> quorate.v1.RecordSubject
 	2,   // 43: quorate.v1.ProveRecordRequest.freshness:type_name -> quorate.v1.Freshness
 	1,   // 44: quorate.v1.StartOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	106, // 45: quorate.v1.StartOperationRequest.plan:type_name -> quorate.v1.OperationPlan
+	103, // 45: quorate.v1.StartOperationRequest.plan:type_name -> quorate.v1.OperationPlan
 	2,   // 46: quorate.v1.ListOperationsRequest.freshness:type_name -> quorate.v1.Freshness
-	107, // 47: quorate.v1.ListOperationsReply.operations:type_name -> quorate.v1.OperationView
-	108, // 48: quorate.v1.ListOperationsReply.agents:type_name -> quorate.v1.AgentView
-	1,   // 49: quorate.v1.SteerOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 50: quorate.v1.OfferStepsRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 51: quorate.v1.OfferStepsRequest.session:type_name -> quorate.v1.SessionKey
-	108, // 52: quorate.v1.OfferStepsRequest.agent:type_name -> quorate.v1.AgentView
-	109, // 53: quorate.v1.TakeStepsRequest.session:type_name -> quorate.v1.SessionKey
-	110, // 54: quorate.v1.TakeStepsReply.orders:type_name -> quorate.v1.StepOrder
-	1,   // 55: quorate.v1.ReportStepRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 56: quorate.v1.ReportStepRequest.session:type_name -> quorate.v1.SessionKey
-	1,   // 57: quorate.v1.CreateShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	111, // 58: quorate.v1.CreateShardsRequest.spec:type_name -> quorate.v1.ShardSpec
-	2,   // 59: quorate.v1.ListShardsRequest.freshness:type_name -> quorate.v1.Freshness
-	112, // 60: quorate.v1.ListShardsRequest.preview:type_name -> quorate.v1.ShardOrder
-	113, // 61: quorate.v1.ListShardsReply.sets:type_name -> quorate.v1.ShardSetView
-	114, // 62: quorate.v1.ListShardsReply.hosts:type_name -> quorate.v1.ShardHostView
-	115, // 63: quorate.v1.ListShardsReply.shards:type_name -> quorate.v1.ShardView
-	116, // 64: quorate.v1.ListShardsReply.moves:type_name -> quorate.v1.ShardMove
-	1,   // 65: quorate.v1.SteerShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	112, // 66: quorate.v1.SteerShardsRequest.order:type_name -> quorate.v1.ShardOrder
-	1,   // 67: quorate.v1.HostShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 68: quorate.v1.HostShardsRequest.session:type_name -> quorate.v1.SessionKey
-	92,  // 69: quorate.v1.HostShardsRequest.loads:type_name -> quorate.v1.HostShardsRequest.LoadsEntry
-	109, // 70: quorate.v1.TakeShardsRequest.session:type_name -> quorate.v1.SessionKey
-	117, // 71: quorate.v1.TakeShardsReply.hosted:type_name -> quorate.v1.HostedShard
-	1,   // 72: quorate.v1.FinishMergeRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 73: quorate.v1.FinishMergeRequest.session:type_name -> quorate.v1.SessionKey
-	109, // 74: quorate.v1.HostReplicasRequest.session:type_name -> quorate.v1.SessionKey
-	118, // 75: quorate.v1.HostReplicasRequest.stored:type_name -> quorate.v1.ShardKey
-	109, // 76: quorate.v1.ReportReplicasRequest.session:type_name -> quorate.v1.SessionKey
-	119, // 77: quorate.v1.ReportReplicasRequest.reports:type_name -> quorate.v1.ReplicaReport
-	120, // 78: quorate.v1.ReportReplicasReply.refused:type_name -> quorate.v1.ItemRefusal
-	2,   // 79: quorate.v1.PageShardsRequest.freshness:type_name -> quorate.v1.Freshness
-	115, // 80: quorate.v1.PageShardsReply.shards:type_name -> quorate.v1.ShardView
-	121, // 81: quorate.v1.PageShardsReply.health:type_name -> quorate.v1.SetHealth
-	2,   // 82: quorate.v1.ListBlockedRequest.freshness:type_name -> quorate.v1.Freshness
-	122, // 83: quorate.v1.ListBlockedReply.groups:type_name -> quorate.v1.BlockedGroup
-	1,   // 84: quorate.v1.AcceptLossRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 85: quorate.v1.ResizeSetRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 86: quorate.v1.ReleaseNameRequest.mutation:type_name -> quorate.v1.Mutation
-	2,   // 87: quorate.v1.GetOverloadRequest.freshness:type_name -> quorate.v1.Freshness
-	0,   // 88: quorate.v1.GetOverloadReply.mode:type_name -> quorate.v1.ClusterMode
-	93,  // 89: quorate.v1.GetOverloadReply.rate_limits:type_name -> quorate.v1.GetOverloadReply.RateLimitsEntry
-	1,   // 90: quorate.v1.PinModeRequest.mutation:type_name -> quorate.v1.Mutation
-	0,   // 91: quorate.v1.PinModeRequest.mode:type_name -> quorate.v1.ClusterMode
-	1,   // 92: quorate.v1.LimitRateRequest.mutation:type_name -> quorate.v1.Mutation
-	2,   // 93: quorate.v1.ListDivergencesRequest.freshness:type_name -> quorate.v1.Freshness
-	123, // 94: quorate.v1.ListDivergencesReply.divergences:type_name -> quorate.v1.Divergence
-	1,   // 95: quorate.v1.ReportTailRequest.mutation:type_name -> quorate.v1.Mutation
-	124, // 96: quorate.v1.ReportTailRequest.tail:type_name -> quorate.v1.TailReport
-	1,   // 97: quorate.v1.SteerDivergenceRequest.mutation:type_name -> quorate.v1.Mutation
-	125, // 98: quorate.v1.SteerDivergenceRequest.order:type_name -> quorate.v1.DivergenceOrder
-	1,   // 99: quorate.v1.StartPacedOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	106, // 100: quorate.v1.StartPacedOperationRequest.plan:type_name -> quorate.v1.OperationPlan
-	126, // 101: quorate.v1.StartPacedOperationRequest.pacing:type_name -> quorate.v1.OperationPacing
-	127, // 102: quorate.v1.DescribeOperationsReply.operations:type_name -> quorate.v1.OperationDetail
-	128, // 103: quorate.v1.DescribeOperationsReply.agents:type_name -> quorate.v1.AgentDetail
-	1,   // 104: quorate.v1.CancelOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 105: quorate.v1.ExcludeNodeRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 106: quorate.v1.ForgetAgentRequest.mutation:type_name -> quorate.v1.Mutation
-	128, // 107: quorate.v1.ListSetAgentsReply.agents:type_name -> quorate.v1.AgentDetail
-	1,   // 108: quorate.v1.OfferAgentRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 109: quorate.v1.OfferAgentRequest.session:type_name -> quorate.v1.SessionKey
-	108, // 110: quorate.v1.OfferAgentRequest.agent:type_name -> quorate.v1.AgentView
-	129, // 111: quorate.v1.OfferAgentRequest.health:type_name -> quorate.v1.NodeHealth
-	130, // 112: quorate.v1.TakeOrdersReply.orders:type_name -> quorate.v1.AgentOrder
-	1,   // 113: quorate.v1.EndStepRequest.mutation:type_name -> quorate.v1.Mutation
-	109, // 114: quorate.v1.EndStepRequest.session:type_name -> quorate.v1.SessionKey
-	1,   // 115: quorate.v1.ImportZnodesRequest.mutation:type_name -> quorate.v1.Mutation
-	131, // 116: quorate.v1.ImportZnodesRequest.znodes:type_name -> quorate.v1.Znode
-	132, // 117: quorate.v1.Quorate.Node:input_type -> quorate.v1.NodeUp
-	5,   // 118: quorate.v1.Quorate.CreateGroups:input_type -> quorate.v1.CreateGroupsRequest
-	6,   // 119: quorate.v1.Quorate.UpdateGroup:input_type -> quorate.v1.UpdateGroupRequest
-	7,   // 120: quorate.v1.Quorate.DeleteGroup:input_type -> quorate.v1.DeleteGroupRequest
-	8,   // 121: quorate.v1.Quorate.GetGroup:input_type -> quorate.v1.GetGroupRequest
-	10,  // 122: quorate.v1.Quorate.ListGroups:input_type -> quorate.v1.ListGroupsRequest
-	133, // 123: quorate.v1.Quorate.WatchGroups:input_type -> quorate.v1.WatchGroupsRequest
-	12,  // 124: quorate.v1.Quorate.ExplainGroup:input_type -> quorate.v1.ExplainGroupRequest
-	16,  // 125: quorate.v1.Quorate.TransferGroup:input_type -> quorate.v1.TransferGroupRequest
-	17,  // 126: quorate.v1.Quorate.AbortTransfer:input_type -> quorate.v1.AbortTransferRequest
-	18,  // 127: quorate.v1.Quorate.Rebalance:input_type -> quorate.v1.RebalanceRequest
-	20,  // 128: quorate.v1.Quorate.ListNodes:input_type -> quorate.v1.ListNodesRequest
-	22,  // 129: quorate.v1.Quorate.AdmitNode:input_type -> quorate.v1.AdmitNodeRequest
-	23,  // 130: quorate.v1.Quorate.RevokeSession:input_type -> quorate.v1.RevokeSessionRequest
-	134, // 131: quorate.v1.Quorate.Status:input_type -> quorate.v1.StatusRequest
-	135, // 132: quorate.v1.Quorate.ListWarnings:input_type -> quorate.v1.ListWarningsRequest
-	136, // 133: quorate.v1.Quorate.GetHistory:input_type -> quorate.v1.GetHistoryRequest
-	137, // 134: quorate.v1.Quorate.ReportLag:input_type -> quorate.v1.ReportLagRequest
-	138, // 135: quorate.v1.Quorate.TransferLeader:input_type -> quorate.v1.TransferLeaderRequest
-	139, // 136: quorate.v1.Quorate.ChangeMembers:input_type -> quorate.v1.ChangeMembersRequest
-	140, // 137: quorate.v1.Quorate.Contract:input_type -> quorate.v1.ContractRequest
-	24,  // 138: quorate.v1.Quorate.ChangeAccess:input_type -> quorate.v1.ChangeAccessRequest
-	25,  // 139: quorate.v1.Quorate.ListAccess:input_type -> quorate.v1.ListAccessRequest
-	27,  // 140: quorate.v1.Quorate.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	29,  // 141: quorate.v1.Quorate.DecideChange:input_type -> quorate.v1.DecideChangeRequest
-	31,  // 142: quorate.v1.Quorate.ProveTenure:input_type -> quorate.v1.ProveTenureRequest
-	33,  // 143: quorate.v1.Quorate.ListKeys:input_type -> quorate.v1.ListKeysRequest
-	33,  // 144: quorate.v1.Quorate.ListKeyHistory:input_type -> quorate.v1.ListKeysRequest
-	37,  // 145: quorate.v1.Quorate.ReadRecord:input_type -> quorate.v1.ReadRecordRequest
-	37,  // 146: quorate.v1.Quorate.QueryRecord:input_type -> quorate.v1.ReadRecordRequest
-	40,  // 147: quorate.v1.Quorate.ProveRecord:input_type -> quorate.v1.ProveRecordRequest
-	43,  // 148: quorate.v1.Quorate.StartOperation:input_type -> quorate.v1.StartOperationRequest
-	45,  // 149: quorate.v1.Quorate.ListOperations:input_type -> quorate.v1.ListOperationsRequest
-	47,  // 150: quorate.v1.Quorate.SteerOperation:input_type -> quorate.v1.SteerOperationRequest
-	48,  // 151: quorate.v1.Quorate.OfferSteps:input_type -> quorate.v1.OfferStepsRequest
-	49,  // 152: quorate.v1.Quorate.TakeSteps:input_type -> quorate.v1.TakeStepsRequest
-	51,  // 153: quorate.v1.Quorate.ReportStep:input_type -> quorate.v1.ReportStepRequest
-	52,  // 154: quorate.v1.Quorate.CreateShards:input_type -> quorate.v1.CreateShardsRequest
-	53,  // 155: quorate.v1.Quorate.ListShards:input_type -> quorate.v1.ListShardsRequest
-	55,  // 156: quorate.v1.Quorate.SteerShards:input_type -> quorate.v1.SteerShardsRequest
-	56,  // 157: quorate.v1.Quorate.HostShards:input_type -> quorate.v1.HostShardsRequest
-	57,  // 158: quorate.v1.Quorate.TakeShards:input_type -> quorate.v1.TakeShardsRequest
-	59,  // 159: quorate.v1.Quorate.FinishMerge:input_type -> quorate.v1.FinishMergeRequest
-	60,  // 160: quorate.v1.Quorate.HostReplicas:input_type -> quorate.v1.HostReplicasRequest
-	61,  // 161: quorate.v1.Quorate.ReportReplicas:input_type -> quorate.v1.ReportReplicasRequest
-	63,  // 162: quorate.v1.Quorate.WatchRoutes:input_type -> quorate.v1.WatchRoutesRequest
-	64,  // 163: quorate.v1.Quorate.PageShards:input_type -> quorate.v1.PageShardsRequest
-	66,  // 164: quorate.v1.Quorate.ListBlocked:input_type -> quorate.v1.ListBlockedRequest
-	68,  // 165: quorate.v1.Quorate.AcceptLoss:input_type -> quorate.v1.AcceptLossRequest
-	69,  // 166: quorate.v1.Quorate.ResizeSet:input_type -> quorate.v1.ResizeSetRequest
-	70,  // 167: quorate.v1.Quorate.ReleaseName:input_type -> quorate.v1.ReleaseNameRequest
-	71,  // 168: quorate.v1.Quorate.GetOverload:input_type -> quorate.v1.GetOverloadRequest
-	73,  // 169: quorate.v1.Quorate.PinMode:input_type -> quorate.v1.PinModeRequest
-	74,  // 170: quorate.v1.Quorate.LimitRate:input_type -> quorate.v1.LimitRateRequest
-	75,  // 171: quorate.v1.Quorate.ListDivergences:input_type -> quorate.v1.ListDivergencesRequest
-	77,  // 172: quorate.v1.Quorate.ReportTail:input_type -> quorate.v1.ReportTailRequest
-	78,  // 173: quorate.v1.Quorate.SteerDivergence:input_type -> quorate.v1.SteerDivergenceRequest
-	141, // 174: quorate.v1.Quorate.GetTreeStatus:input_type -> quorate.v1.TreeStatusRequest
-	142, // 175: quorate.v1.Quorate.ListTreeSessions:input_type -> quorate.v1.ListTreeSessionsRequest
-	143, // 176: quorate.v1.Quorate.ListZnodes:input_type -> quorate.v1.ListZnodesRequest
-	91,  // 177: quorate.v1.Quorate.ImportZnodes:input_type -> quorate.v1.ImportZnodesRequest
-	79,  // 178: quorate.v1.Quorate.StartPacedOperation:input_type -> quorate.v1.StartPacedOperationRequest
-	45,  // 179: quorate.v1.Quorate.DescribeOperations:input_type -> quorate.v1.ListOperationsRequest
-	81,  // 180: quorate.v1.Quorate.CancelOperation:input_type -> quorate.v1.CancelOperationRequest
-	82,  // 181: quorate.v1.Quorate.ExcludeNode:input_type -> quorate.v1.ExcludeNodeRequest
-	83,  // 182: quorate.v1.Quorate.ForgetAgent:input_type -> quorate.v1.ForgetAgentRequest
-	86,  // 183: quorate.v1.Quorate.ListSetAgents:input_type -> quorate.v1.ListSetAgentsRequest
-	84,  // 184: quorate.v1.Quorate.ListNodePrefixes:input_type -> quorate.v1.ListNodePrefixesRequest
-	88,  // 185: quorate.v1.Quorate.OfferAgent:input_type -> quorate.v1.OfferAgentRequest
-	49,  // 186: quorate.v1.Quorate.TakeOrders:input_type -> quorate.v1.TakeStepsRequest
-	90,  // 187: quorate.v1.Quorate.EndStep:input_type -> quorate.v1.EndStepRequest
-	144, // 188: quorate.v1.Quorate.Node:output_type -> quorate.v1.NodeDown
-	3,   // 189: quorate.v1.Quorate.CreateGroups:output_type -> quorate.v1.MutationReply
-	3,   // 190: quorate.v1.Quorate.UpdateGroup:output_type -> quorate.v1.MutationReply
-	3,   // 191: quorate.v1.Quorate.DeleteGroup:output_type -> quorate.v1.MutationReply
-	9,   // 192: quorate.v1.Quorate.GetGroup:output_type -> quorate.v1.GetGroupReply
-	11,  // 193: quorate.v1.Quorate.ListGroups:output_type -> quorate.v1.ListGroupsReply
-	145, // 194: quorate.v1.Quorate.WatchGroups:output_type -> quorate.v1.WatchItem
-	13,  // 195: quorate.v1.Quorate.ExplainGroup:output_type -> quorate.v1.ExplainGroupReply
-	3,   // 196: quorate.v1.Quorate.TransferGroup:output_type -> quorate.v1.MutationReply
-	3,   // 197: quorate.v1.Quorate.AbortTransfer:output_type -> quorate.v1.MutationReply
-	19,  // 198: quorate.v1.Quorate.Rebalance:output_type -> quorate.v1.RebalanceReply
-	21,  // 199: quorate.v1.Quorate.ListNodes:output_type -> quorate.v1.ListNodesReply
-	3,   // 200: quorate.v1.Quorate.AdmitNode:output_type -> quorate.v1.MutationReply
-	3,   // 201: quorate.v1.Quorate.RevokeSession:output_type -> quorate.v1.MutationReply
-	146, // 202: quorate.v1.Quorate.Status:output_type -> quorate.v1.StatusReply
-	147, // 203: quorate.v1.Quorate.ListWarnings:output_type -> quorate.v1.ListWarningsReply
-	148, // 204: quorate.v1.Quorate.GetHistory:output_type -> quorate.v1.GetHistoryReply
-	3,   // 205: quorate.v1.Quorate.ReportLag:output_type -> quorate.v1.MutationReply
-	149, // 206: quorate.v1.Quorate.TransferLeader:output_type -> quorate.v1.TransferLeaderReply
-	150, // 207: quorate.v1.Quorate.ChangeMembers:output_type -> quorate.v1.ChangeMembersReply
-	151, // 208: quorate.v1.Quorate.Contract:output_type -> quorate.v1.ContractReply
-	3,   // 209: quorate.v1.Quorate.ChangeAccess:output_type -> quorate.v1.MutationReply
-	26,  // 210: quorate.v1.Quorate.ListAccess:output_type -> quorate.v1.ListAccessReply
-	28,  // 211: quorate.v1.Quorate.ListChanges:output_type -> quorate.v1.ListChangesReply
-	30,  // 212: quorate.v1.Quorate.DecideChange:output_type -> quorate.v1.DecideChangeReply
-	32,  // 213: quorate.v1.Quorate.ProveTenure:output_type -> quorate.v1.ProveTenureReply
-	34,  // 214: quorate.v1.Quorate.ListKeys:output_type -> quorate.v1.ListKeysReply
-	35,  // 215: quorate.v1.Quorate.ListKeyHistory:output_type -> quorate.v1.ListKeyHistoryReply
-	39,  // 216: quorate.v1.Quorate.ReadRecord:output_type -> quorate.v1.ReadRecordReply
-	39,  // 217: quorate.v1.Quorate.QueryRecord:output_type -> quorate.v1.ReadRecordReply
-	41,  // 218: quorate.v1.Quorate.ProveRecord:output_type -> quorate.v1.ProveRecordReply
-	44,  // 219: quorate.v1.Quorate.StartOperation:output_type -> quorate.v1.StartOperationReply
-	46,  // 220: quorate.v1.Quorate.ListOperations:output_type -> quorate.v1.ListOperationsReply
-	3,   // 221: quorate.v1.Quorate.SteerOperation:output_type -> quorate.v1.MutationReply
-	3,   // 222: quorate.v1.Quorate.OfferSteps:output_type -> quorate.v1.MutationReply
-	50,  // 223: quorate.v1.Quorate.TakeSteps:output_type -> quorate.v1.TakeStepsReply
-	3,   // 224: quorate.v1.Quorate.ReportStep:output_type -> quorate.v1.MutationReply
-	3,   // 225: quorate.v1.Quorate.CreateShards:output_type -> quorate.v1.MutationReply
-	54,  // 226: quorate.v1.Quorate.ListShards:output_type -> quorate.v1.ListShardsReply
-	3,   // 227: quorate.v1.Quorate.SteerShards:output_type -> quorate.v1.MutationReply
-	3,   // 228: quorate.v1.Quorate.HostShards:output_type -> quorate.v1.MutationReply
-	58,  // 229: quorate.v1.Quorate.TakeShards:output_type -> quorate.v1.TakeShardsReply
-	3,   // 230: quorate.v1.Quorate.FinishMerge:output_type -> quorate.v1.MutationReply
-	3,   // 231: quorate.v1.Quorate.HostReplicas:output_type -> quorate.v1.MutationReply
-	62,  // 232: quorate.v1.Quorate.ReportReplicas:output_type -> quorate.v1.ReportReplicasReply
-	152, // 233: quorate.v1.Quorate.WatchRoutes:output_type -> quorate.v1.RouteUpdate
-	65,  // 234: quorate.v1.Quorate.PageShards:output_type -> quorate.v1.PageShardsReply
-	67,  // 235: quorate.v1.Quorate.ListBlocked:output_type -> quorate.v1.ListBlockedReply
-	19,  // 236: quorate.v1.Quorate.AcceptLoss:output_type -> quorate.v1.RebalanceReply
-	3,   // 237: quorate.v1.Quorate.ResizeSet:output_type -> quorate.v1.MutationReply
-	3,   // 238: quorate.v1.Quorate.ReleaseName:output_type -> quorate.v1.MutationReply
-	72,  // 239: quorate.v1.Quorate.GetOverload:output_type -> quorate.v1.GetOverloadReply
-	3,   // 240: quorate.v1.Quorate.PinMode:output_type -> quorate.v1.MutationReply
-	3,   // 241: quorate.v1.Quorate.LimitRate:output_type -> quorate.v1.MutationReply
-	76,  // 242: quorate.v1.Quorate.ListDivergences:output_type -> quorate.v1.ListDivergencesReply
-	3,   // 243: quorate.v1.Quorate.ReportTail:output_type -> quorate.v1.MutationReply
-	3,   // 244: quorate.v1.Quorate.SteerDivergence:output_type -> quorate.v1.MutationReply
-	153, // 245: quorate.v1.Quorate.GetTreeStatus:output_type -> quorate.v1.TreeStatusReply
-	154, // 246: quorate.v1.Quorate.ListTreeSessions:output_type -> quorate.v1.ListTreeSessionsReply
-	155, // 247: quorate.v1.Quorate.ListZnodes:output_type -> quorate.v1.ListZnodesReply
-	3,   // 248: quorate.v1.Quorate.ImportZnodes:output_type -> quorate.v1.MutationReply
-	44,  // 249: quorate.v1.Quorate.StartPacedOperation:output_type -> quorate.v1.StartOperationReply
-	80,  // 250: quorate.v1.Quorate.DescribeOperations:output_type -> quorate.v1.DescribeOperationsReply
-	3,   // 251: quorate.v1.Quorate.CancelOperation:output_type -> quorate.v1.MutationReply
-	3,   // 252: quorate.v1.Quorate.ExcludeNode:output_type -> quorate.v1.MutationReply
-	3,   // 253: quorate.v1.Quorate.ForgetAgent:output_type -> quorate.v1.MutationReply
-	87,  // 254: quorate.v1.Quorate.ListSetAgents:output_type -> quorate.v1.ListSetAgentsReply
-	85,  // 255: quorate.v1.Quorate.ListNodePrefixes:output_type -> quorate.v1.ListNodePrefixesReply
-	3,   // 256: quorate.v1.Quorate.OfferAgent:output_type -> quorate.v1.MutationReply
-	89,  // 257: quorate.v1.Quorate.TakeOrders:output_type -> quorate.v1.TakeOrdersReply
-	3,   // 258: quorate.v1.Quorate.EndStep:output_type -> quorate.v1.MutationReply
-	188, // [188:259] is the sub-list for method output_type
-	117, // [117:188] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	1,   // 47: quorate.v1.SteerOperationRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 48: quorate.v1.TakeStepsRequest.session:type_name -> quorate.v1.SessionKey
+	1,   // 49: quorate.v1.ReportStepRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 50: quorate.v1.ReportStepRequest.session:type_name -> quorate.v1.SessionKey
+	1,   // 51: quorate.v1.CreateShardsRequest.mutation:type_name -> quorate.v1.Mutation
+	105, // 52: quorate.v1.CreateShardsRequest.spec:type_name -> quorate.v1.ShardSpec
+	2,   // 53: quorate.v1.ListShardsRequest.freshness:type_name -> quorate.v1.Freshness
+	106, // 54: quorate.v1.ListShardsRequest.preview:type_name -> quorate.v1.ShardOrder
+	107, // 55: quorate.v1.ListShardsReply.sets:type_name -> quorate.v1.ShardSetView
+	108, // 56: quorate.v1.ListShardsReply.hosts:type_name -> quorate.v1.ShardHostView
+	109, // 57: quorate.v1.ListShardsReply.shards:type_name -> quorate.v1.ShardView
+	110, // 58: quorate.v1.ListShardsReply.moves:type_name -> quorate.v1.ShardMove
+	1,   // 59: quorate.v1.SteerShardsRequest.mutation:type_name -> quorate.v1.Mutation
+	106, // 60: quorate.v1.SteerShardsRequest.order:type_name -> quorate.v1.ShardOrder
+	1,   // 61: quorate.v1.HostShardsRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 62: quorate.v1.HostShardsRequest.session:type_name -> quorate.v1.SessionKey
+	89,  // 63: quorate.v1.HostShardsRequest.loads:type_name -> quorate.v1.HostShardsRequest.LoadsEntry
+	104, // 64: quorate.v1.TakeShardsRequest.session:type_name -> quorate.v1.SessionKey
+	111, // 65: quorate.v1.TakeShardsReply.hosted:type_name -> quorate.v1.HostedShard
+	1,   // 66: quorate.v1.FinishMergeRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 67: quorate.v1.FinishMergeRequest.session:type_name -> quorate.v1.SessionKey
+	104, // 68: quorate.v1.HostReplicasRequest.session:type_name -> quorate.v1.SessionKey
+	112, // 69: quorate.v1.HostReplicasRequest.stored:type_name -> quorate.v1.ShardKey
+	104, // 70: quorate.v1.ReportReplicasRequest.session:type_name -> quorate.v1.SessionKey
+	113, // 71: quorate.v1.ReportReplicasRequest.reports:type_name -> quorate.v1.ReplicaReport
+	114, // 72: quorate.v1.ReportReplicasReply.refused:type_name -> quorate.v1.ItemRefusal
+	2,   // 73: quorate.v1.PageShardsRequest.freshness:type_name -> quorate.v1.Freshness
+	109, // 74: quorate.v1.PageShardsReply.shards:type_name -> quorate.v1.ShardView
+	115, // 75: quorate.v1.PageShardsReply.health:type_name -> quorate.v1.SetHealth
+	2,   // 76: quorate.v1.ListBlockedRequest.freshness:type_name -> quorate.v1.Freshness
+	116, // 77: quorate.v1.ListBlockedReply.groups:type_name -> quorate.v1.BlockedGroup
+	1,   // 78: quorate.v1.AcceptLossRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 79: quorate.v1.ResizeSetRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 80: quorate.v1.ReleaseNameRequest.mutation:type_name -> quorate.v1.Mutation
+	2,   // 81: quorate.v1.GetOverloadRequest.freshness:type_name -> quorate.v1.Freshness
+	0,   // 82: quorate.v1.GetOverloadReply.mode:type_name -> quorate.v1.ClusterMode
+	90,  // 83: quorate.v1.GetOverloadReply.rate_limits:type_name -> quorate.v1.GetOverloadReply.RateLimitsEntry
+	1,   // 84: quorate.v1.PinModeRequest.mutation:type_name -> quorate.v1.Mutation
+	0,   // 85: quorate.v1.PinModeRequest.mode:type_name -> quorate.v1.ClusterMode
+	1,   // 86: quorate.v1.LimitRateRequest.mutation:type_name -> quorate.v1.Mutation
+	2,   // 87: quorate.v1.ListDivergencesRequest.freshness:type_name -> quorate.v1.Freshness
+	117, // 88: quorate.v1.ListDivergencesReply.divergences:type_name -> quorate.v1.Divergence
+	1,   // 89: quorate.v1.ReportTailRequest.mutation:type_name -> quorate.v1.Mutation
+	118, // 90: quorate.v1.ReportTailRequest.tail:type_name -> quorate.v1.TailReport
+	1,   // 91: quorate.v1.SteerDivergenceRequest.mutation:type_name -> quorate.v1.Mutation
+	119, // 92: quorate.v1.SteerDivergenceRequest.order:type_name -> quorate.v1.DivergenceOrder
+	1,   // 93: quorate.v1.StartPacedOperationRequest.mutation:type_name -> quorate.v1.Mutation
+	103, // 94: quorate.v1.StartPacedOperationRequest.plan:type_name -> quorate.v1.OperationPlan
+	120, // 95: quorate.v1.StartPacedOperationRequest.pacing:type_name -> quorate.v1.OperationPacing
+	121, // 96: quorate.v1.DescribeOperationsReply.operations:type_name -> quorate.v1.OperationDetail
+	122, // 97: quorate.v1.DescribeOperationsReply.agents:type_name -> quorate.v1.AgentDetail
+	1,   // 98: quorate.v1.CancelOperationRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 99: quorate.v1.ExcludeNodeRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 100: quorate.v1.ForgetAgentRequest.mutation:type_name -> quorate.v1.Mutation
+	122, // 101: quorate.v1.ListSetAgentsReply.agents:type_name -> quorate.v1.AgentDetail
+	1,   // 102: quorate.v1.OfferAgentRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 103: quorate.v1.OfferAgentRequest.session:type_name -> quorate.v1.SessionKey
+	123, // 104: quorate.v1.OfferAgentRequest.agent:type_name -> quorate.v1.AgentView
+	124, // 105: quorate.v1.OfferAgentRequest.health:type_name -> quorate.v1.NodeHealth
+	125, // 106: quorate.v1.TakeOrdersReply.orders:type_name -> quorate.v1.AgentOrder
+	1,   // 107: quorate.v1.EndStepRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 108: quorate.v1.EndStepRequest.session:type_name -> quorate.v1.SessionKey
+	1,   // 109: quorate.v1.ImportZnodesRequest.mutation:type_name -> quorate.v1.Mutation
+	126, // 110: quorate.v1.ImportZnodesRequest.znodes:type_name -> quorate.v1.Znode
+	127, // 111: quorate.v1.Quorate.Node:input_type -> quorate.v1.NodeUp
+	5,   // 112: quorate.v1.Quorate.CreateGroups:input_type -> quorate.v1.CreateGroupsRequest
+	6,   // 113: quorate.v1.Quorate.UpdateGroup:input_type -> quorate.v1.UpdateGroupRequest
+	7,   // 114: quorate.v1.Quorate.DeleteGroup:input_type -> quorate.v1.DeleteGroupRequest
+	8,   // 115: quorate.v1.Quorate.GetGroup:input_type -> quorate.v1.GetGroupRequest
+	10,  // 116: quorate.v1.Quorate.ListGroups:input_type -> quorate.v1.ListGroupsRequest
+	128, // 117: quorate.v1.Quorate.WatchGroups:input_type -> quorate.v1.WatchGroupsRequest
+	12,  // 118: quorate.v1.Quorate.ExplainGroup:input_type -> quorate.v1.ExplainGroupRequest
+	16,  // 119: quorate.v1.Quorate.TransferGroup:input_type -> quorate.v1.TransferGroupRequest
+	17,  // 120: quorate.v1.Quorate.AbortTransfer:input_type -> quorate.v1.AbortTransferRequest
+	18,  // 121: quorate.v1.Quorate.Rebalance:input_type -> quorate.v1.RebalanceRequest
+	20,  // 122: quorate.v1.Quorate.ListNodes:input_type -> quorate.v1.ListNodesRequest
+	22,  // 123: quorate.v1.Quorate.AdmitNode:input_type -> quorate.v1.AdmitNodeRequest
+	23,  // 124: quorate.v1.Quorate.RevokeSession:input_type -> quorate.v1.RevokeSessionRequest
+	129, // 125: quorate.v1.Quorate.Status:input_type -> quorate.v1.StatusRequest
+	130, // 126: quorate.v1.Quorate.ListWarnings:input_type -> quorate.v1.ListWarningsRequest
+	131, // 127: quorate.v1.Quorate.GetHistory:input_type -> quorate.v1.GetHistoryRequest
+	132, // 128: quorate.v1.Quorate.ReportLag:input_type -> quorate.v1.ReportLagRequest
+	133, // 129: quorate.v1.Quorate.TransferLeader:input_type -> quorate.v1.TransferLeaderRequest
+	134, // 130: quorate.v1.Quorate.ChangeMembers:input_type -> quorate.v1.ChangeMembersRequest
+	135, // 131: quorate.v1.Quorate.Contract:input_type -> quorate.v1.ContractRequest
+	24,  // 132: quorate.v1.Quorate.ChangeAccess:input_type -> quorate.v1.ChangeAccessRequest
+	25,  // 133: quorate.v1.Quorate.ListAccess:input_type -> quorate.v1.ListAccessRequest
+	27,  // 134: quorate.v1.Quorate.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	29,  // 135: quorate.v1.Quorate.DecideChange:input_type -> quorate.v1.DecideChangeRequest
+	31,  // 136: quorate.v1.Quorate.ProveTenure:input_type -> quorate.v1.ProveTenureRequest
+	33,  // 137: quorate.v1.Quorate.ListKeys:input_type -> quorate.v1.ListKeysRequest
+	33,  // 138: quorate.v1.Quorate.ListKeyHistory:input_type -> quorate.v1.ListKeysRequest
+	37,  // 139: quorate.v1.Quorate.ReadRecord:input_type -> quorate.v1.ReadRecordRequest
+	37,  // 140: quorate.v1.Quorate.QueryRecord:input_type -> quorate.v1.ReadRecordRequest
+	40,  // 141: quorate.v1.Quorate.ProveRecord:input_type -> quorate.v1.ProveRecordRequest
+	43,  // 142: quorate.v1.Quorate.StartOperation:input_type -> quorate.v1.StartOperationRequest
+	46,  // 143: quorate.v1.Quorate.SteerOperation:input_type -> quorate.v1.SteerOperationRequest
+	48,  // 144: quorate.v1.Quorate.ReportStep:input_type -> quorate.v1.ReportStepRequest
+	49,  // 145: quorate.v1.Quorate.CreateShards:input_type -> quorate.v1.CreateShardsRequest
+	50,  // 146: quorate.v1.Quorate.ListShards:input_type -> quorate.v1.ListShardsRequest
+	52,  // 147: quorate.v1.Quorate.SteerShards:input_type -> quorate.v1.SteerShardsRequest
+	53,  // 148: quorate.v1.Quorate.HostShards:input_type -> quorate.v1.HostShardsRequest
+	54,  // 149: quorate.v1.Quorate.TakeShards:input_type -> quorate.v1.TakeShardsRequest
+	56,  // 150: quorate.v1.Quorate.FinishMerge:input_type -> quorate.v1.FinishMergeRequest
+	57,  // 151: quorate.v1.Quorate.HostReplicas:input_type -> quorate.v1.HostReplicasRequest
+	58,  // 152: quorate.v1.Quorate.ReportReplicas:input_type -> quorate.v1.ReportReplicasRequest
+	60,  // 153: quorate.v1.Quorate.WatchRoutes:input_type -> quorate.v1.WatchRoutesRequest
+	61,  // 154: quorate.v1.Quorate.PageShards:input_type -> quorate.v1.PageShardsRequest
+	63,  // 155: quorate.v1.Quorate.ListBlocked:input_type -> quorate.v1.ListBlockedRequest
+	65,  // 156: quorate.v1.Quorate.AcceptLoss:input_type -> quorate.v1.AcceptLossRequest
+	66,  // 157: quorate.v1.Quorate.ResizeSet:input_type -> quorate.v1.ResizeSetRequest
+	67,  // 158: quorate.v1.Quorate.ReleaseName:input_type -> quorate.v1.ReleaseNameRequest
+	68,  // 159: quorate.v1.Quorate.GetOverload:input_type -> quorate.v1.GetOverloadRequest
+	70,  // 160: quorate.v1.Quorate.PinMode:input_type -> quorate.v1.PinModeRequest
+	71,  // 161: quorate.v1.Quorate.LimitRate:input_type -> quorate.v1.LimitRateRequest
+	72,  // 162: quorate.v1.Quorate.ListDivergences:input_type -> quorate.v1.ListDivergencesRequest
+	74,  // 163: quorate.v1.Quorate.ReportTail:input_type -> quorate.v1.ReportTailRequest
+	75,  // 164: quorate.v1.Quorate.SteerDivergence:input_type -> quorate.v1.SteerDivergenceRequest
+	136, // 165: quorate.v1.Quorate.GetTreeStatus:input_type -> quorate.v1.TreeStatusRequest
+	137, // 166: quorate.v1.Quorate.ListTreeSessions:input_type -> quorate.v1.ListTreeSessionsRequest
+	138, // 167: quorate.v1.Quorate.ListZnodes:input_type -> quorate.v1.ListZnodesRequest
+	88,  // 168: quorate.v1.Quorate.ImportZnodes:input_type -> quorate.v1.ImportZnodesRequest
+	76,  // 169: quorate.v1.Quorate.StartPacedOperation:input_type -> quorate.v1.StartPacedOperationRequest
+	45,  // 170: quorate.v1.Quorate.DescribeOperations:input_type -> quorate.v1.ListOperationsRequest
+	78,  // 171: quorate.v1.Quorate.CancelOperation:input_type -> quorate.v1.CancelOperationRequest
+	79,  // 172: quorate.v1.Quorate.ExcludeNode:input_type -> quorate.v1.ExcludeNodeRequest
+	80,  // 173: quorate.v1.Quorate.ForgetAgent:input_type -> quorate.v1.ForgetAgentRequest
+	83,  // 174: quorate.v1.Quorate.ListSetAgents:input_type -> quorate.v1.ListSetAgentsRequest
+	81,  // 175: quorate.v1.Quorate.ListNodePrefixes:input_type -> quorate.v1.ListNodePrefixesRequest
+	85,  // 176: quorate.v1.Quorate.OfferAgent:input_type -> quorate.v1.OfferAgentRequest
+	47,  // 177: quorate.v1.Quorate.TakeOrders:input_type -> quorate.v1.TakeStepsRequest
+	87,  // 178: quorate.v1.Quorate.EndStep:input_type -> quorate.v1.EndStepRequest
+	139, // 179: quorate.v1.Quorate.Node:output_type -> quorate.v1.NodeDown
+	3,   // 180: quorate.v1.Quorate.CreateGroups:output_type -> quorate.v1.MutationReply
+	3,   // 181: quorate.v1.Quorate.UpdateGroup:output_type -> quorate.v1.MutationReply
+	3,   // 182: quorate.v1.Quorate.DeleteGroup:output_type -> quorate.v1.MutationReply
+	9,   // 183: quorate.v1.Quorate.GetGroup:output_type -> quorate.v1.GetGroupReply
+	11,  // 184: quorate.v1.Quorate.ListGroups:output_type -> quorate.v1.ListGroupsReply
+	140, // 185: quorate.v1.Quorate.WatchGroups:output_type -> quorate.v1.WatchItem
+	13,  // 186: quorate.v1.Quorate.ExplainGroup:output_type -> quorate.v1.ExplainGroupReply
+	3,   // 187: quorate.v1.Quorate.TransferGroup:output_type -> quorate.v1.MutationReply
+	3,   // 188: quorate.v1.Quorate.AbortTransfer:output_type -> quorate.v1.MutationReply
+	19,  // 189: quorate.v1.Quorate.Rebalance:output_type -> quorate.v1.RebalanceReply
+	21,  // 190: quorate.v1.Quorate.ListNodes:output_type -> quorate.v1.ListNodesReply
+	3,   // 191: quorate.v1.Quorate.AdmitNode:output_type -> quorate.v1.MutationReply
+	3,   // 192: quorate.v1.Quorate.RevokeSession:output_type -> quorate.v1.MutationReply
+	141, // 193: quorate.v1.Quorate.Status:output_type -> quorate.v1.StatusReply
+	142, // 194: quorate.v1.Quorate.ListWarnings:output_type -> quorate.v1.ListWarningsReply
+	143, // 195: quorate.v1.Quorate.GetHistory:output_type -> quorate.v1.GetHistoryReply
+	3,   // 196: quorate.v1.Quorate.ReportLag:output_type -> quorate.v1.MutationReply
+	144, // 197: quorate.v1.Quorate.TransferLeader:output_type -> quorate.v1.TransferLeaderReply
+	145, // 198: quorate.v1.Quorate.ChangeMembers:output_type -> quorate.v1.ChangeMembersReply
+	146, // 199: quorate.v1.Quorate.Contract:output_type -> quorate.v1.ContractReply
+	3,   // 200: quorate.v1.Quorate.ChangeAccess:output_type -> quorate.v1.MutationReply
+	26,  // 201: quorate.v1.Quorate.ListAccess:output_type -> quorate.v1.ListAccessReply
+	28,  // 202: quorate.v1.Quorate.ListChanges:output_type -> quorate.v1.ListChangesReply
+	30,  // 203: quorate.v1.Quorate.DecideChange:output_type -> quorate.v1.DecideChangeReply
+	32,  // 204: quorate.v1.Quorate.ProveTenure:output_type -> quorate.v1.ProveTenureReply
+	34,  // 205: quorate.v1.Quorate.ListKeys:output_type -> quorate.v1.ListKeysReply
+	35,  // 206: quorate.v1.Quorate.ListKeyHistory:output_type -> quorate.v1.ListKeyHistoryReply
+	39,  // 207: quorate.v1.Quorate.ReadRecord:output_type -> quorate.v1.ReadRecordReply
+	39,  // 208: quorate.v1.Quorate.QueryRecord:output_type -> quorate.v1.ReadRecordReply
+	41,  // 209: quorate.v1.Quorate.ProveRecord:output_type -> quorate.v1.ProveRecordReply
+	44,  // 210: quorate.v1.Quorate.StartOperation:output_type -> quorate.v1.StartOperationReply
+	3,   // 211: quorate.v1.Quorate.SteerOperation:output_type -> quorate.v1.MutationReply
+	3,   // 212: quorate.v1.Quorate.ReportStep:output_type -> quorate.v1.MutationReply
+	3,   // 213: quorate.v1.Quorate.CreateShards:output_type -> quorate.v1.MutationReply
+	51,  // 214: quorate.v1.Quorate.ListShards:output_type -> quorate.v1.ListShardsReply
+	3,   // 215: quorate.v1.Quorate.SteerShards:output_type -> quorate.v1.MutationReply
+	3,   // 216: quorate.v1.Quorate.HostShards:output_type -> quorate.v1.MutationReply
+	55,  // 217: quorate.v1.Quorate.TakeShards:output_type -> quorate.v1.TakeShardsReply
+	3,   // 218: quorate.v1.Quorate.FinishMerge:output_type -> quorate.v1.MutationReply
+	3,   // 219: quorate.v1.Quorate.HostReplicas:output_type -> quorate.v1.MutationReply
+	59,  // 220: quorate.v1.Quorate.ReportReplicas:output_type -> quorate.v1.ReportReplicasReply
+	147, // 221: quorate.v1.Quorate.WatchRoutes:output_type -> quorate.v1.RouteUpdate
+	62,  // 222: quorate.v1.Quorate.PageShards:output_type -> quorate.v1.PageShardsReply
+	64,  // 223: quorate.v1.Quorate.ListBlocked:output_type -> quorate.v1.ListBlockedReply
+	19,  // 224: quorate.v1.Quorate.AcceptLoss:output_type -> quorate.v1.RebalanceReply
+	3,   // 225: quorate.v1.Quorate.ResizeSet:output_type -> quorate.v1.MutationReply
+	3,   // 226: quorate.v1.Quorate.ReleaseName:output_type -> quorate.v1.MutationReply
+	69,  // 227: quorate.v1.Quorate.GetOverload:output_type -> quorate.v1.GetOverloadReply
+	3,   // 228: quorate.v1.Quorate.PinMode:output_type -> quorate.v1.MutationReply
+	3,   // 229: quorate.v1.Quorate.LimitRate:output_type -> quorate.v1.MutationReply
+	73,  // 230: quorate.v1.Quorate.ListDivergences:output_type -> quorate.v1.ListDivergencesReply
+	3,   // 231: quorate.v1.Quorate.ReportTail:output_type -> quorate.v1.MutationReply
+	3,   // 232: quorate.v1.Quorate.SteerDivergence:output_type -> quorate.v1.MutationReply
+	148, // 233: quorate.v1.Quorate.GetTreeStatus:output_type -> quorate.v1.TreeStatusReply
+	149, // 234: quorate.v1.Quorate.ListTreeSessions:output_type -> quorate.v1.ListTreeSessionsReply
+	150, // 235: quorate.v1.Quorate.ListZnodes:output_type -> quorate.v1.ListZnodesReply
+	3,   // 236: quorate.v1.Quorate.ImportZnodes:output_type -> quorate.v1.MutationReply
+	44,  // 237: quorate.v1.Quorate.StartPacedOperation:output_type -> quorate.v1.StartOperationReply
+	77,  // 238: quorate.v1.Quorate.DescribeOperations:output_type -> quorate.v1.DescribeOperationsReply
+	3,   // 239: quorate.v1.Quorate.CancelOperation:output_type -> quorate.v1.MutationReply
+	3,   // 240: quorate.v1.Quorate.ExcludeNode:output_type -> quorate.v1.MutationReply
+	3,   // 241: quorate.v1.Quorate.ForgetAgent:output_type -> quorate.v1.MutationReply
+	84,  // 242: quorate.v1.Quorate.ListSetAgents:output_type -> quorate.v1.ListSetAgentsReply
+	82,  // 243: quorate.v1.Quorate.ListNodePrefixes:output_type -> quorate.v1.ListNodePrefixesReply
+	3,   // 244: quorate.v1.Quorate.OfferAgent:output_type -> quorate.v1.MutationReply
+	86,  // 245: quorate.v1.Quorate.TakeOrders:output_type -> quorate.v1.TakeOrdersReply
+	3,   // 246: quorate.v1.Quorate.EndStep:output_type -> quorate.v1.MutationReply
+	179, // [179:247] is the sub-list for method output_type
+	111, // [111:179] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_service_proto_init() }
@@ -7107,20 +6899,20 @@ func file_quorate_v1_service_proto_init() {
 		(*ProveRecordRequest_Item)(nil),
 		(*ProveRecordRequest_SizeBefore)(nil),
 	}
-	file_quorate_v1_service_proto_msgTypes[46].OneofWrappers = []any{
+	file_quorate_v1_service_proto_msgTypes[45].OneofWrappers = []any{
 		(*SteerOperationRequest_Pause)(nil),
 		(*SteerOperationRequest_Resume)(nil),
 		(*SteerOperationRequest_Retry)(nil),
 		(*SteerOperationRequest_Skip)(nil),
 		(*SteerOperationRequest_Abort)(nil),
 	}
-	file_quorate_v1_service_proto_msgTypes[50].OneofWrappers = []any{
+	file_quorate_v1_service_proto_msgTypes[47].OneofWrappers = []any{
 		(*ReportStepRequest_Done)(nil),
 		(*ReportStepRequest_Failed)(nil),
 		(*ReportStepRequest_Running)(nil),
 	}
-	file_quorate_v1_service_proto_msgTypes[64].OneofWrappers = []any{}
-	file_quorate_v1_service_proto_msgTypes[89].OneofWrappers = []any{
+	file_quorate_v1_service_proto_msgTypes[61].OneofWrappers = []any{}
+	file_quorate_v1_service_proto_msgTypes[86].OneofWrappers = []any{
 		(*EndStepRequest_Done)(nil),
 		(*EndStepRequest_Failed)(nil),
 		(*EndStepRequest_NeedsOperator)(nil),
@@ -7131,7 +6923,7 @@ func file_quorate_v1_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_service_proto_rawDesc), len(file_quorate_v1_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   93,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -126,10 +126,7 @@ const (
 	Quorate_QueryRecord_FullMethodName         = "/quorate.v1.Quorate/QueryRecord"
 	Quorate_ProveRecord_FullMethodName         = "/quorate.v1.Quorate/ProveRecord"
 	Quorate_StartOperation_FullMethodName      = "/quorate.v1.Quorate/StartOperation"
-	Quorate_ListOperations_FullMethodName      = "/quorate.v1.Quorate/ListOperations"
 	Quorate_SteerOperation_FullMethodName      = "/quorate.v1.Quorate/SteerOperation"
-	Quorate_OfferSteps_FullMethodName          = "/quorate.v1.Quorate/OfferSteps"
-	Quorate_TakeSteps_FullMethodName           = "/quorate.v1.Quorate/TakeSteps"
 	Quorate_ReportStep_FullMethodName          = "/quorate.v1.Quorate/ReportStep"
 	Quorate_CreateShards_FullMethodName        = "/quorate.v1.Quorate/CreateShards"
 	Quorate_ListShards_FullMethodName          = "/quorate.v1.Quorate/ListShards"
@@ -235,15 +232,9 @@ type QuorateClient interface {
 	ProveRecord(ctx context.Context, in *ProveRecordRequest, opts ...grpc.CallOption) (*ProveRecordReply, error)
 	// Starts an operation.
 	StartOperation(ctx context.Context, in *StartOperationRequest, opts ...grpc.CallOption) (*StartOperationReply, error)
-	// All operations that are remembered, and the agents.
-	ListOperations(ctx context.Context, in *ListOperationsRequest, opts ...grpc.CallOption) (*ListOperationsReply, error)
 	// Pauses, resumes or aborts an operation, or changes what becomes of its steps.
 	SteerOperation(ctx context.Context, in *SteerOperationRequest, opts ...grpc.CallOption) (*MutationReply, error)
-	// Offers to carry out steps on a node, for a session.
-	OfferSteps(ctx context.Context, in *OfferStepsRequest, opts ...grpc.CallOption) (*MutationReply, error)
-	// What the session's agent is to do. Answers once that changed, or after some seconds.
-	TakeSteps(ctx context.Context, in *TakeStepsRequest, opts ...grpc.CallOption) (*TakeStepsReply, error)
-	// Reports what became of a step.
+	// Reports how far a step is.
 	ReportStep(ctx context.Context, in *ReportStepRequest, opts ...grpc.CallOption) (*MutationReply, error)
 	// Creates a set of shards, each with a group.
 	CreateShards(ctx context.Context, in *CreateShardsRequest, opts ...grpc.CallOption) (*MutationReply, error)
@@ -660,40 +651,10 @@ func (c *quorateClient) StartOperation(ctx context.Context, in *StartOperationRe
 	return out, nil
 }
 
-func (c *quorateClient) ListOperations(ctx context.Context, in *ListOperationsRequest, opts ...grpc.CallOption) (*ListOperationsReply, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListOperationsReply)
-	err := c.cc.Invoke(ctx, Quorate_ListOperations_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *quorateClient) SteerOperation(ctx context.Context, in *SteerOperationRequest, opts ...grpc.CallOption) (*MutationReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(MutationReply)
 	err := c.cc.Invoke(ctx, Quorate_SteerOperation_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *quorateClient) OfferSteps(ctx context.Context, in *OfferStepsRequest, opts ...grpc.CallOption) (*MutationReply, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(MutationReply)
-	err := c.cc.Invoke(ctx, Quorate_OfferSteps_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *quorateClient) TakeSteps(ctx context.Context, in *TakeStepsRequest, opts ...grpc.CallOption) (*TakeStepsReply, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(TakeStepsReply)
-	err := c.cc.Invoke(ctx, Quorate_TakeSteps_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1127,15 +1088,9 @@ type QuorateServer interface {
 	ProveRecord(context.Context, *ProveRecordRequest) (*ProveRecordReply, error)
 	// Starts an operation.
 	StartOperation(context.Context, *StartOperationRequest) (*StartOperationReply, error)
-	// All operations that are remembered, and the agents.
-	ListOperations(context.Context, *ListOperationsRequest) (*ListOperationsReply, error)
 	// Pauses, resumes or aborts an operation, or changes what becomes of its steps.
 	SteerOperation(context.Context, *SteerOperationRequest) (*MutationReply, error)
-	// Offers to carry out steps on a node, for a session.
-	OfferSteps(context.Context, *OfferStepsRequest) (*MutationReply, error)
-	// What the session's agent is to do. Answers once that changed, or after some seconds.
-	TakeSteps(context.Context, *TakeStepsRequest) (*TakeStepsReply, error)
-	// Reports what became of a step.
+	// Reports how far a step is.
 	ReportStep(context.Context, *ReportStepRequest) (*MutationReply, error)
 	// Creates a set of shards, each with a group.
 	CreateShards(context.Context, *CreateShardsRequest) (*MutationReply, error)
@@ -1316,17 +1271,8 @@ func (UnimplementedQuorateServer) ProveRecord(context.Context, *ProveRecordReque
 func (UnimplementedQuorateServer) StartOperation(context.Context, *StartOperationRequest) (*StartOperationReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method StartOperation not implemented")
 }
-func (UnimplementedQuorateServer) ListOperations(context.Context, *ListOperationsRequest) (*ListOperationsReply, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListOperations not implemented")
-}
 func (UnimplementedQuorateServer) SteerOperation(context.Context, *SteerOperationRequest) (*MutationReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method SteerOperation not implemented")
-}
-func (UnimplementedQuorateServer) OfferSteps(context.Context, *OfferStepsRequest) (*MutationReply, error) {
-	return nil, status.Error(codes.Unimplemented, "method OfferSteps not implemented")
-}
-func (UnimplementedQuorateServer) TakeSteps(context.Context, *TakeStepsRequest) (*TakeStepsReply, error) {
-	return nil, status.Error(codes.Unimplemented, "method TakeSteps not implemented")
 }
 func (UnimplementedQuorateServer) ReportStep(context.Context, *ReportStepRequest) (*MutationReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportStep not implemented")
@@ -2012,24 +1958,6 @@ func _Quorate_StartOperation_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Quorate_ListOperations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListOperationsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QuorateServer).ListOperations(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Quorate_ListOperations_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QuorateServer).ListOperations(ctx, req.(*ListOperationsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Quorate_SteerOperation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SteerOperationRequest)
 	if err := dec(in); err != nil {
@@ -2044,42 +1972,6 @@ func _Quorate_SteerOperation_Handler(srv interface{}, ctx context.Context, dec f
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(QuorateServer).SteerOperation(ctx, req.(*SteerOperationRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Quorate_OfferSteps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(OfferStepsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QuorateServer).OfferSteps(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Quorate_OfferSteps_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QuorateServer).OfferSteps(ctx, req.(*OfferStepsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Quorate_TakeSteps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(TakeStepsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(QuorateServer).TakeSteps(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Quorate_TakeSteps_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(QuorateServer).TakeSteps(ctx, req.(*TakeStepsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2835,20 +2727,8 @@ var Quorate_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Quorate_StartOperation_Handler,
 		},
 		{
-			MethodName: "ListOperations",
-			Handler:    _Quorate_ListOperations_Handler,
-		},
-		{
 			MethodName: "SteerOperation",
 			Handler:    _Quorate_SteerOperation_Handler,
-		},
-		{
-			MethodName: "OfferSteps",
-			Handler:    _Quorate_OfferSteps_Handler,
-		},
-		{
-			MethodName: "TakeSteps",
-			Handler:    _Quorate_TakeSteps_Handler,
 		},
 		{
 			MethodName: "ReportStep",

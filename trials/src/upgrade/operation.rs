@@ -74,8 +74,8 @@ impl Operation {
         // Each step waits for keep-alives of its node, so each has a deadline of its own.
         for step in before..=STEPS {
             until("the operation goes on", async || {
-                let found = self.admin.list_operations(None).await?.operations;
-                let found = found.first().context("the operation is gone")?;
+                let found = self.admin.describe_operations(None).await?.operations;
+                let found = &found.first().context("the operation is gone")?.view;
                 ensure!(found.paused.is_none(), "it paused: {:?}", found.paused);
                 Ok(found.steps_done as usize > step || found.status == OperationStatus::Done)
             })

@@ -8,14 +8,13 @@ use quorate_types::{
     OperationPlan, ReplicaId, Revision, SessionId, SessionKey, StepResult,
 };
 use quorate_wire::api::{
-    AbortTransfer, AccessChange, AccessList, AdmitNode, AgentView, ApiErrorKind, BATCH_MAX,
-    ChangeAccess, ChangeList, ChangeMembers, Contract, CreateGroups, DecideChange, Decided,
-    Decision, DeleteGroup, Done, ExplainGroup, Explanation, Freshness, GetGroup, GroupDetail,
-    GroupPage, GroupSpec, ListAccess, ListChanges, ListGroups, ListKeys, ListOperations,
-    MemberChange, Membership, Moving, NodeAdmission, NodeList, OfferSteps, OperationList,
-    OperationStarted, ProveRecord, ProveTenure, ProvenRecord, ReadRecord, Rebalance, RecordPage,
-    RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation, SteerOperation, Subject,
-    TransferGroup, TransferLeader, TransferMode, UpdateGroup, Warning,
+    AbortTransfer, AccessChange, AccessList, AdmitNode, ApiErrorKind, BATCH_MAX, ChangeAccess,
+    ChangeList, ChangeMembers, Contract, CreateGroups, DecideChange, Decided, Decision,
+    DeleteGroup, Done, ExplainGroup, Explanation, Freshness, GetGroup, GroupDetail, GroupPage,
+    GroupSpec, ListAccess, ListChanges, ListGroups, ListKeys, MemberChange, Membership, Moving,
+    NodeAdmission, NodeList, OperationStarted, ProveRecord, ProveTenure, ProvenRecord, ReadRecord,
+    Rebalance, RecordPage, RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation,
+    SteerOperation, Subject, TransferGroup, TransferLeader, TransferMode, UpdateGroup, Warning,
 };
 use quorate_wire::{ApiClient, ProofKeys};
 
@@ -403,21 +402,6 @@ impl Client {
             .await
     }
 
-    /// Reads the operations that are remembered, and the agents. With a number, only that one, with
-    /// its steps.
-    ///
-    /// # Errors
-    /// `Invalid`: there is no such operation. `Retry`: no server answered in time.
-    pub async fn list_operations(
-        &self,
-        number: Option<OperationNumber>,
-    ) -> Result<OperationList, Error> {
-        let freshness = Freshness::default();
-        let request = ListOperations { freshness, number };
-        self.read("list operations", ApiClient::list_operations, request)
-            .await
-    }
-
     /// Pauses, resumes or aborts an operation, or changes what becomes of its steps.
     ///
     /// # Errors
@@ -436,20 +420,6 @@ impl Client {
         };
         self.change(&what, ApiClient::steer_operation, request)
             .await
-    }
-
-    pub(crate) async fn offer_steps(
-        &self,
-        session: SessionKey,
-        agent: AgentView,
-    ) -> Result<Done, Error> {
-        let what = format!("offer to work on node {:?}", agent.node);
-        let request = |mutation| OfferSteps {
-            mutation,
-            session,
-            agent,
-        };
-        self.change(&what, ApiClient::offer_steps, request).await
     }
 
     pub(crate) async fn report_step(

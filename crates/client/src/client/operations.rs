@@ -1,14 +1,14 @@
-//! Calls about operations that exist since 0.3.0. Where it is safe, they fall back to older calls.
+//! Calls about operations and their agents.
 
 use quorate_types::{
-    FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing, OperationPlan,
-    Revision, SessionKey, StepOutcome, StepReport, StepResult,
+    GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing, OperationPlan, Revision,
+    SessionKey, StepReport,
 };
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
-    AgentOrder, AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode,
-    ForgetAgent, Freshness, ListNodePrefixes, ListOperations, ListSetAgents, NodePrefixes,
-    OfferAgent, OperationDetails, OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
+    AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent,
+    Freshness, ListNodePrefixes, ListOperations, ListSetAgents, NodePrefixes, OfferAgent,
+    OperationDetails, OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
 };
 
 use super::Client;
@@ -42,8 +42,8 @@ impl Client {
         .await
     }
 
-    /// Like [`list_operations`](Self::list_operations), with times, output, and the agents that are
-    /// away.
+    /// Reads the operations that are remembered, and all known agents. With a number, only that
+    /// operation, with its steps.
     ///
     /// # Errors
     /// `Invalid`: there is no such operation. `Retry`: no server answered in time.
@@ -53,11 +53,8 @@ impl Client {
     ) -> Result<OperationDetails, Error> {
         let freshness = Freshness::default();
         let request = ListOperations { freshness, number };
-        let described = self.read("list operations", ApiClient::describe_operations, request);
-        match described.await {
-            Err(error) if may_be_too_new(&error) => Ok(self.list_operations(number).await?.into()),
-            described => described,
-        }
+        self.read("list operations", ApiClient::describe_operations, request)
+            .await
     }
 
     /// Ends an operation without undoing it. Running steps finish, unless it is called again.
@@ -137,20 +134,9 @@ impl Client {
         session: SessionKey,
         known: Revision,
     ) -> Result<AgentOrders, Error> {
-        let (what, request) = ("take steps", || TakeSteps { session, known });
-        match self.read(what, ApiClient::take_orders, request()).await {
-            Err(error) if may_be_too_new(&error) => {
-                let taken = self.read(what, ApiClient::take_steps, request()).await?;
-                let orders = (taken.orders.into_iter())
-                    .map(|it| AgentOrder::new(it, FencingToken::ZERO, false));
-                Ok(AgentOrders::new(
-                    orders.collect(),
-                    taken.revision,
-                    Revision::ZERO,
-                ))
-            }
-            taken => taken,
-        }
+        let request = TakeSteps { session, known };
+        self.read("take steps", ApiClient::take_orders, request)
+            .await
     }
 
     pub(crate) async fn end_step(
@@ -163,17 +149,6 @@ impl Client {
         let what = format!("report step {step} of operation {number}");
         let request =
             |mutation| EndStep::new(mutation, session, number, step, attempt, report.clone());
-        match self.change(&what, ApiClient::end_step, request).await {
-            Err(error) if may_be_too_new(&error) => {
-                let result = match &report.outcome {
-                    StepOutcome::Done => StepResult::Done,
-                    StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => {
-                        StepResult::Failed(why.clone())
-                    }
-                };
-                self.report_step(session, order, result).await
-            }
-            ended => ended,
-        }
+        self.change(&what, ApiClient::end_step, request).await
     }
 }

@@ -104,12 +104,12 @@ impl Bench<'_> {
 
         let number = self.client.start_operation(plan).await?.number;
         let outcome = self.measure_moves(source, &rest).await;
-        let found = self.client.list_operations(None).await?.operations;
+        let found = self.client.describe_operations(None).await?.operations;
         let aborted = self
             .client
             .steer_operation(number, OperationOrder::Abort)
             .await;
-        let waited = found.iter().any(|it| {
+        let waited = found.iter().map(|it| &it.view).any(|it| {
             (it.number, it.status, it.steps_done) == (number, OperationStatus::Running, 0)
         });
         ensure!(

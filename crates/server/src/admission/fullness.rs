@@ -2,7 +2,7 @@
 //! widely, for example after one has restarted.
 //!
 //! The byte that answers a peer's liveness question carries it. Followers rarely ask each other, so
-//! a server also passes on what it has heard first-hand. Older releases send 0, and ignore it.
+//! a server also passes on what it has heard first-hand.
 
 use std::cell::LazyCell;
 use std::sync::LazyLock;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, Standing};
 use quorate_coord as coord;
-use quorate_coord::{Command, Reply, Rule};
+use quorate_coord::{Command, Reply};
 use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError};
@@ -27,6 +27,19 @@ fn action_of_update(old: &Member, new: &Member) -> Action {
         Action::Reshape
     } else {
         Action::ChangeMembers
+    }
+}
+
+/// The action whose approvals a change of the members needs.
+fn action_of(change: &MemberChange) -> Action {
+    match change {
+        MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
+        MemberChange::Reshape { .. } | MemberChange::Promote { .. } => Action::Reshape,
+        MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
+        MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {
+            Action::Reshape
+        }
+        _ => Action::ChangeMembers,
     }
 }
 
@@ -71,28 +84,12 @@ fn describe(change: &MemberChange, known: &Configuration) -> String {
 }
 
 impl ApiState {
-    /// The action whose approvals a change of the members needs.
-    fn action_of(&self, change: &MemberChange) -> Action {
-        let state = &self.publisher.version().state;
-        match change {
-            MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
-            MemberChange::Reshape { .. } => Action::Reshape,
-            _ if !state.has(Rule::MemberChangesByEffect) => Action::ChangeMembers,
-            MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
-            MemberChange::Promote { .. } => Action::Reshape,
-            MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {
-                Action::Reshape
-            }
-            _ => Action::ChangeMembers,
-        }
-    }
-
     /// The command that asks whether a change of the members needs approvals. If it does, the
     /// command is refused, and the change waits.
     pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
         let known = Arc::clone(&self.membership.borrow());
         Command::AskForMembers {
-            action: self.action_of(change),
+            action: action_of(change),
             what: describe(change, &known.configuration),
             change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
         }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use quorate_consensus::{Configuration, Member, MemberChange, NewShape, Shape, Standing};
-use quorate_coord::Rule;
 use quorate_replica::{MembersRefused, RefusedBecause, Request, Response};
-use quorate_types::{NAME_BYTES_MAX, ReplicaId};
+use quorate_types::NAME_BYTES_MAX;
 use quorate_wire::api::{self, ApiError, ApiErrorKind, QuorumShape};
 
 use super::{ApiState, refusal};
@@ -50,20 +49,6 @@ impl ApiState {
         }
     }
 
-    /// The update from `old` to `member`. Below feature level 3, it overwrites a concurrent one.
-    pub(crate) fn member_update(&self, id: ReplicaId, old: Member, member: Member) -> MemberChange {
-        if !self
-            .publisher
-            .version()
-            .state
-            .has(Rule::GuardedMemberUpdates)
-        {
-            return MemberChange::Update { id, member };
-        }
-        let old = Box::new(old);
-        MemberChange::UpdateIfUnchanged { id, old, member }
-    }
-
     pub(super) fn change_of(&self, change: api::MemberChange) -> Result<MemberChange, ApiError> {
         Ok(match change {
             api::MemberChange::Add { member, id } => MemberChange::AddLearner {
@@ -106,7 +91,8 @@ impl ApiState {
                     member.region = region;
                 }
                 member.priority = priority.unwrap_or(member.priority);
-                self.member_update(id, old, member)
+                let old = Box::new(old);
+                MemberChange::UpdateIfUnchanged { id, old, member }
             }
             api::MemberChange::Reshape { shape } => MemberChange::Reshape {
                 shape: match shape {

@@ -537,8 +537,8 @@ impl<'a> NodeStream<'a> {
         if is_over { Next::Gone } else { Next::All }
     }
 
-    /// A stream that was resumed below feature level 3 has not adopted its session, so its user's
-    /// roles would not count for that.
+    /// A stream that was resumed before access control came on has not adopted its session, so its
+    /// user's roles would not count for that.
     async fn adopt_if_ownerless(&mut self) -> Result<(), End> {
         let session = self.cursor.session();
         let is_due = {

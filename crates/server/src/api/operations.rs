@@ -2,18 +2,15 @@
 
 use std::sync::Arc;
 
-use quorate_coord::{
-    Command, Operation, OperationCommand, Rejection, Reply, Rule, State, StepPhase,
-};
+use quorate_coord::{Command, Operation, OperationCommand, Rejection, Reply, State, StepPhase};
 use quorate_text::Text;
 use quorate_types::{Action, NodeName, OperationNumber, Principal, StepCondition};
 use quorate_wire::api::{
     AgentDetail, AgentOrder, AgentOrders, AgentView, ApiError, ApiErrorKind, CancelOperation, Done,
     EndStep, ExcludeNode, ForgetAgent, Freshness, ListNodePrefixes, ListOperations, ListSetAgents,
-    Mutation, NodePrefixes, OfferAgent, OfferSteps, OperationDetail, OperationDetails,
-    OperationList, OperationStarted, OperationStatus, OperationView, ReportStep, SetAgents,
-    StartOperation, StartPacedOperation, SteerOperation, StepDetail, StepOrders, StepStatus,
-    StepView, TakeSteps,
+    Mutation, NodePrefixes, OfferAgent, OperationDetail, OperationDetails, OperationStarted,
+    OperationStatus, OperationView, ReportStep, SetAgents, StartOperation, StartPacedOperation,
+    SteerOperation, StepDetail, StepStatus, StepView, TakeSteps,
 };
 
 use super::{ApiState, Caller, refusal, unexpected};
@@ -157,36 +154,6 @@ fn visible<'a>(
     })
 }
 
-fn list(
-    version: &Version,
-    caller: &Principal,
-    wanted: Option<OperationNumber>,
-) -> Result<OperationList, ApiError> {
-    let state = &version.state;
-    let operations: Vec<_> = visible(state, caller, wanted)
-        .map(|found| view(version, found, wanted.is_some()))
-        .collect();
-    if let Some(number) = wanted.filter(|_| operations.is_empty()) {
-        if state.operations().iter().any(|(known, _)| known == number) {
-            access::allow(state, caller, Action::View, Some(""))?;
-        }
-        let message = format!("there is no operation {number}, or no longer");
-        return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
-    }
-    let agents = state.agents().present();
-    let agents = agents.filter(|(node, _)| state.nodes().is_visible_to(caller, node));
-    let agents = agents.map(|(node, agent)| AgentView {
-        node: node.clone(),
-        labels: agent.labels.clone(),
-        commands: agent.commands.clone(),
-    });
-    Ok(OperationList {
-        revision: state.revision(),
-        operations,
-        agents: agents.collect(),
-    })
-}
-
 impl ApiState {
     pub(super) async fn start_operation(
         &self,
@@ -222,54 +189,31 @@ impl ApiState {
         }
     }
 
-    /// Checks that a [`list`] fits in memory.
-    fn check_list(
-        &self,
-        caller: &Caller,
-        state: &State,
-        wanted: Option<OperationNumber>,
-    ) -> Result<(), ApiError> {
-        self.check_answer(caller, state.agents().present())?;
-        self.check_answer(
-            caller,
-            state.operations().iter().filter(|it| Some(it.0) == wanted),
-        )
-    }
-
-    pub(super) async fn list_operations(
-        &self,
-        caller: &Caller,
-        request: ListOperations,
-    ) -> Result<OperationList, ApiError> {
-        let version = self.view(caller, request.freshness, None).await?;
-        let _permit = self.admit_list(caller).await?;
-        self.check_list(caller, &version.state, request.number)?;
-        list(&version, &caller.principal, request.number)
-    }
-
     pub(super) async fn describe_operations(
         &self,
         caller: &Caller,
         request: ListOperations,
     ) -> Result<OperationDetails, ApiError> {
         let version = self.view(caller, request.freshness, None).await?;
-        let state = &version.state;
+        let (state, user, wanted) = (&version.state, &caller.principal, request.number);
         let _permit = self.admit_list(caller).await?;
-        self.check_list(caller, state, request.number)?;
+        let asked_for = || state.operations().iter().filter(|it| Some(it.0) == wanted);
+        self.check_answer(caller, asked_for())?;
         self.check_answer(caller, state.agents().known())?;
-        let list = list(&version, &caller.principal, request.number)?;
-        if !state.has(Rule::StepRecords) {
-            return Ok(list.into());
+        let operations: Vec<_> = visible(state, user, wanted)
+            .map(|found| detail(view(&version, found, wanted.is_some()), found.1))
+            .collect();
+        if let Some(number) = wanted.filter(|_| operations.is_empty()) {
+            if asked_for().next().is_some() {
+                access::allow(state, user, Action::View, Some(""))?;
+            }
+            let message = format!("there is no operation {number}, or no longer");
+            return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
         }
-        let found = visible(state, &caller.principal, request.number);
-        let details =
-            (list.operations.into_iter().zip(found)).map(|(view, (_, it))| detail(view, it));
         Ok(OperationDetails::new(
-            list.revision,
-            details.collect(),
-            agent_details(state, |node| {
-                state.nodes().is_visible_to(&caller.principal, node)
-            }),
+            state.revision(),
+            operations,
+            agent_details(state, |node| state.nodes().is_visible_to(user, node)),
             state.feature_level(),
         ))
     }
@@ -413,25 +357,6 @@ impl ApiState {
         self.done(caller, request.mutation, command).await
     }
 
-    pub(super) async fn offer_steps(
-        &self,
-        caller: &Caller,
-        request: OfferSteps,
-    ) -> Result<Done, ApiError> {
-        let AgentView {
-            node,
-            labels,
-            commands,
-        } = request.agent;
-        let command = Command::OfferSteps {
-            session: request.session,
-            node,
-            labels,
-            commands,
-        };
-        self.done(caller, request.mutation, command).await
-    }
-
     /// The next version with other orders, if the session lives. Its id is not enough: a restored
     /// cluster gives the ids after its snapshot to other sessions.
     async fn version_for_agent(
@@ -460,22 +385,6 @@ impl ApiState {
         is_live(&version)
             .then_some(version)
             .ok_or_else(|| refusal::of_rejection(&unknown))
-    }
-
-    /// Answers from this server's own version: an agent that acts on an old order is refused when
-    /// it reports, and the order's token protects what it changes.
-    pub(super) async fn take_steps(
-        &self,
-        caller: &Caller,
-        request: TakeSteps,
-    ) -> Result<StepOrders, ApiError> {
-        let session = request.session;
-        let version = self.version_for_agent(caller, &request).await?;
-        let state = &version.state;
-        Ok(StepOrders {
-            orders: state.operations().orders_for(session.id),
-            revision: state.operations().ordered_at(),
-        })
     }
 
     pub(super) async fn report_step(

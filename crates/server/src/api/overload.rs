@@ -25,18 +25,10 @@ impl ApiState {
         let version = self.version_at(&caller.context, request.freshness).await?;
         crate::access::allow(&version.state, &caller.principal, Action::View, None)?;
         let overload = version.state.overload();
-        let mut reasons = reasons(overload);
-        let needed = Command::Overload(OverloadCommand::Pin(None)).feature_level();
-        if version.state.feature_level() < needed {
-            reasons.push(format!(
-                "modes need feature level {}; `quorate status` names overloaded servers",
-                needed.0
-            ));
-        }
         Ok(OverloadView::new(
             overload.mode(),
             overload.pin.is_some(),
-            reasons,
+            reasons(overload),
             overload.rate_limits.clone(),
         ))
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_coord as coord;
-use quorate_replica::{Refusal, Request, Response};
+use quorate_replica::{Request, Response};
 use quorate_types::{Action, GroupName, SessionKey};
 use quorate_wire::api::{self, ApiError, ApiErrorKind, ProveTenure, SignedProof};
 use quorate_wire::{ProofKeys, TenureProof, issuer};
@@ -103,10 +103,6 @@ impl ApiState {
 
     /// Others could not verify what this server signs before the state has its key.
     pub(super) fn check_key(&self, state: &coord::State) -> Result<(), ApiError> {
-        let (needed, in_force) = (coord::Rule::MemberKeys.level(), state.feature_level());
-        if in_force < needed {
-            return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));
-        }
         if state.members().keys().get(&self.own) == Some(&self.key.public()) {
             return Ok(());
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_coord::{AuditCommand, Command, Rule, State};
+use quorate_coord::{AuditCommand, Command, State};
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
 use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
@@ -323,8 +323,6 @@ impl ApiState {
         user: Principal,
     ) -> bool {
         let command = Command::Audit(AuditCommand::DownloadSnapshot);
-        !state.record().is_recorded()
-            || !state.has(Rule::ServerAuditItems)
-            || self.propose_as(context, user, command).await
+        !state.record().is_recorded() || self.propose_as(context, user, command).await
     }
 }

@@ -17,10 +17,6 @@ impl ApiState {
         command: ShardCommand,
     ) -> Result<RequestDone, ApiError> {
         let command = Command::Shards(command);
-        if self.publisher.version().state.feature_level() < command.feature_level() {
-            // A server that has just started may not know yet that the level has risen.
-            self.latest(&caller.context).await?;
-        }
         let proposed = self.propose(caller, RequestKey::Unkeyed, CONTRACT, command);
         convert::request_done(proposed.await?.0)
     }

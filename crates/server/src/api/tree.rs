@@ -3,7 +3,7 @@
 use quorate_coord::tree::{
     self, Acl, Id, ImportedZnode, Perms, Stat, TREE_SCOPE, TreeCommand, Zxid,
 };
-use quorate_coord::{AuditCommand, Command, Rule};
+use quorate_coord::{AuditCommand, Command};
 use quorate_replica::Refusal;
 use quorate_replica::admission::Use;
 use quorate_types::Action;
@@ -114,10 +114,6 @@ impl ApiState {
     ) -> Result<ZnodePage, ApiError> {
         let read = self.read(caller, Freshness::default(), Action::ChangeAccess, Some(""));
         let version = read.await?;
-        let (needed, in_force) = (Rule::Tree.level(), version.state.feature_level());
-        if in_force < needed {
-            return Err(refusal::of(Refusal::FeatureLevel { needed, in_force }));
-        }
         if request.after.is_none() && version.state.record().is_recorded() {
             let listing = Command::Audit(AuditCommand::ListZnodes);
             let recorded = self.propose_as(&caller.context, caller.principal.clone(), listing);

@@ -223,7 +223,8 @@ impl Cluster for Etcd {
         let configuration = if old.peer_address != address {
             let mut member = old.clone();
             member.peer_address = address.to_owned();
-            let change = self.api.member_update(ReplicaId(request.id), old, member);
+            let (id, old) = (ReplicaId(request.id), Box::new(old));
+            let change = MemberChange::UpdateIfUnchanged { id, old, member };
             self.change_members(&caller, change).await?
         } else {
             self.known().configuration.clone()

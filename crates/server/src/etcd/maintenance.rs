@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_consensus::Role;
 use quorate_coord::kv::{AuthStore, KvError};
-use quorate_coord::{AlarmAction, AlarmKind, Command, FEATURE_LEVEL_FIRST, Reply};
+use quorate_coord::{AlarmAction, AlarmKind, Command, Reply};
 use quorate_replica::{Request as Call, Response as Answer};
 use quorate_types::ReplicaId;
 use quorate_wire::etcd::etcdserverpb as pb;
@@ -78,16 +78,9 @@ impl Etcd {
                 return Err(errors::of_kv(&KvError::Compacted { asked, compacted }));
             }
             let at = if asked == 0 { now } else { asked };
-            // Servers of the previous release know only this hash, and members are compared during
-            // an upgrade, too.
-            let hash = if version.state.feature_level() == FEATURE_LEVEL_FIRST {
-                store.hash(asked)
-            } else {
-                store.hash_at(at)
-            };
             let answer = pb::HashKvResponse {
                 header: Some(header),
-                hash,
+                hash: store.hash_at(at),
                 compact_revision: signed(compacted),
                 // A negative revision means the newest, but is returned unchanged.
                 hash_revision: if revision < 0 { revision } else { signed(at) },

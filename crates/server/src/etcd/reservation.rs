@@ -113,7 +113,7 @@ impl Etcd {
                 let (api, sender, op) = (self.api.clone(), caller.clone(), op.clone());
                 let measured = self.aside(caller, move || {
                     let version = api.publisher.version();
-                    // Apply checks it too, but only from level 3, and while other writes wait.
+                    // Apply checks it too, but while other writes wait.
                     if let Err(rejection) = version.state.kv().check_effort(&op) {
                         check_rights(&version.state, &sender, &op)?;
                         return Err(errors::of_rejection(&rejection));

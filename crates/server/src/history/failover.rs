@@ -1,7 +1,7 @@
 //! One failover or handover: its groups, its diagnosis, and the records that come of it. Times are
 //! Unix milliseconds.
 
-use quorate_coord::{Rule, State};
+use quorate_coord::State;
 use quorate_types::{
     Cause, FencingToken, GroupName, NodeName, Outage, OutageCause, OutageId, WallTime,
 };
@@ -167,10 +167,8 @@ impl Failover {
         let is_due = self.open > 0 && self.loss.at_ms + FIRST_RECORD_MS <= now_ms;
         if is_due && let Some(outage) = self.outage(id, diagnosis, now_ms) {
             self.has_first_record = true;
-            if api.publisher.version().state.has(Rule::Outages) {
-                api.history
-                    .enqueue(id, Measured::Outage(outage.into()), *knowledge);
-            }
+            api.history
+                .enqueue(id, Measured::Outage(outage.into()), *knowledge);
         }
     }
 

@@ -1,18 +1,18 @@
 //! Proposes measured outages to the log, and turns recorded ones into metrics, log lines and spans
 //! (docs/internals/outages.md#one-record).
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use opentelemetry::KeyValue;
-use quorate_coord::{AuditCommand, Command, Rule, State};
+use quorate_coord::{AuditCommand, Command, State};
 use quorate_types::{LogIndex, NodeName, Outage, OutageCause, OutageId, TraceId, WallTime};
 use tokio::time::{Instant, sleep};
 
 use super::diagnosis::Trouble;
-use super::{Failovers, History, lock, push_bounded};
+use super::{Failovers, History, lock};
 use crate::api::ApiState;
 use crate::clock;
 use crate::context::CallContext;
@@ -20,7 +20,6 @@ use crate::traces::Span;
 
 const BATCH_MAX: usize = 64;
 const QUEUED_MAX: usize = 20_000;
-const UNRECORDED_MAX: usize = 500;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -73,8 +72,6 @@ pub(super) struct Handover {
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: BTreeMap<OutageId, (Instant, Measured)>,
-    /// Outages from before the feature level at which they are recorded. Only this server has them.
-    unrecorded: VecDeque<Arc<Outage>>,
 }
 
 impl Queue {
@@ -271,8 +268,7 @@ impl History {
 
     /// The recorded outages, without those of which this server has newer measurements.
     pub(crate) fn recorded_outages(&self, state: &State, newer: &[Outage]) -> Vec<Arc<Outage>> {
-        let mut all = Vec::from(lock(&self.queue).unrecorded.clone());
-        all.extend(state.record().outages().iter().cloned());
+        let mut all = Vec::from_iter(state.record().outages().iter().cloned());
         let newer = BTreeSet::from_iter(newer.iter().map(|outage| outage.id));
         all.retain(|outage| !newer.contains(&outage.id));
         all
@@ -314,18 +310,8 @@ pub(super) fn is_recorded(state: &State, id: OutageId) -> bool {
 
 async fn record(api: &ApiState, outages: Vec<Outage>) {
     let ids = Vec::from_iter(outages.iter().map(|outage| (outage.id, outage.is_over)));
-    if !api.publisher.version().state.has(Rule::Outages) {
-        for outage in outages {
-            on_recorded(api, &outage);
-            let unrecorded = &mut lock(&api.history.queue).unrecorded;
-            push_bounded(unrecorded, Arc::new(outage), UNRECORDED_MAX);
-        }
-    } else if (api.propose_own(
-        &CallContext::NONE,
-        Command::Audit(AuditCommand::Outages(outages)),
-    ))
-    .await
-    {
+    let command = Command::Audit(AuditCommand::Outages(outages));
+    if api.propose_own(&CallContext::NONE, command).await {
         let mut queue = lock(&api.history.queue);
         ids.into_iter()
             .for_each(|(id, is_over)| queue.remove(id, is_over));

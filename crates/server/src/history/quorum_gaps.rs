@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_coord::{AuditCommand, Command, Group, Rule, State};
+use quorate_coord::{AuditCommand, Command, Group, State};
 use quorate_types::{Cause, ClusterTime, LogIndex, Outage, OutageCause, OutageId, WallTime};
 use tokio::time::sleep;
 
@@ -169,8 +169,7 @@ async fn await_announcement(api: &ApiState, gap: &Gap) -> Option<Knowledge> {
         if gap.exchange(api).is_some() {
             return Some(Knowledge::Follower);
         }
-        let has_level = api.publisher.version().state.has(Rule::Outages);
-        if outages::leads(api) && (!has_level || announce(api, gap.length_ms).await) {
+        if outages::leads(api) && announce(api, gap.length_ms).await {
             return Some(Knowledge::FirstHand);
         }
     }

@@ -2,10 +2,9 @@
 
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
-use quorate_coord::Rule;
 use quorate_types::{ClusterIdentity, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
-use quorate_wire::{IDENTITY_HEADER, IDENTITY_NONE, IDENTITY_UNKNOWN, identity_value};
+use quorate_wire::{IDENTITY_HEADER, IDENTITY_UNKNOWN, identity_value};
 
 use super::refusal::json_error;
 use crate::api::ApiState;
@@ -19,12 +18,7 @@ fn own(api: &ApiState) -> Option<ClusterIdentity> {
 
 /// Adds this cluster's identity to an answer.
 pub(super) fn tell(api: &ApiState, response: &mut Response) {
-    let state = &api.publisher.version().state;
-    // A server without a leader may know too little of its cluster.
-    let value = match !state.has(Rule::ClusterIdentity) && api.role.borrow().leader.is_some() {
-        true => HeaderValue::from_static(IDENTITY_NONE),
-        false => identity_value(state.identity()),
-    };
+    let value = identity_value(own(api));
     response.headers_mut().insert(&IDENTITY_HEADER, value);
 }
 
@@ -42,12 +36,6 @@ pub(super) async fn check(
 ) -> Result<(), ApiError> {
     if value == IDENTITY_UNKNOWN {
         return Ok(());
-    }
-    if value == IDENTITY_NONE {
-        return own(api).map_or(Ok(()), |own| {
-            let message = format!("this server belongs to another cluster: its identity is {own}");
-            Err(ApiError::new(ApiErrorKind::OtherCluster, message))
-        });
     }
     let expected: ClusterIdentity = (value.to_str().unwrap_or_default().parse())
         .map_err(|error| ApiError::invalid(format!("header `{IDENTITY_HEADER}`: {error}")))?;

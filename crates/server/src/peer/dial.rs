@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::frame::{address_frame, put_frame, read_hello, write_hello};
-use super::handshake::{Answer, FORMAT_OF_QUESTIONS, Introduction, RefusedPeer};
+use super::handshake::{Answer, Introduction, RefusedPeer};
 use super::link::Link;
 use super::path::Path;
 use super::pulse::Pulse;
@@ -93,12 +93,10 @@ struct Connection {
     stream: Box<dyn Stream>,
     /// Whether it is in plaintext although this server has certificates.
     is_fallback: bool,
-    /// Whether the peer answers liveness questions; older releases do not.
-    answers: bool,
     /// The highest feature level that the peer supports.
     level: FeatureLevel,
-    /// The incarnation of the peer's process; older releases do not tell.
-    process: Option<u64>,
+    /// The incarnation of the peer's process.
+    process: u64,
 }
 
 /// How a connection ended.
@@ -331,23 +329,16 @@ impl Dialler {
             .on_answer(&answer, self.peer, &names)
             .await?
         {
-            Answer::Welcome {
-                format,
-                level,
-                process,
-            } => {
-                if let Some(theirs) = process {
-                    // First, so that both sides can log a refusal.
-                    write_hello(&mut *stream, &self.introduction.process.to_bytes()).await?;
-                    self.introduction.check_origin(theirs)?;
-                }
+            Answer::Welcome { level, process } => {
+                // First, so that both sides can log a refusal.
+                write_hello(&mut *stream, &self.introduction.process.to_bytes()).await?;
+                self.introduction.check_origin(process)?;
                 (self.introduction.tls_rollout).note_dialled(self.peer, tls.is_some());
                 Ok(Connection {
                     stream,
                     is_fallback: tls.is_none() && self.tls.is_some(),
-                    answers: format >= FORMAT_OF_QUESTIONS,
                     level,
-                    process: process.map(|it| it.incarnation),
+                    process: process.incarnation,
                 })
             }
             Answer::Refused(words) => Err(DialError::WasRefused(words)),
@@ -398,7 +389,6 @@ impl Dialler {
         let Connection {
             stream,
             is_fallback,
-            answers,
             level,
             process,
         } = connection;
@@ -407,8 +397,8 @@ impl Dialler {
         let is_vital = self.lane == Lane::Vital;
         let ending = async {
             tokio::select! {
-                error = self.read_forever(reader, &pulse, answers) => Ended::Lost(error),
-                better = self.replace(&pulse, random), if is_vital && answers => Ended::Replaced(better),
+                error = self.read_forever(reader, &pulse) => Ended::Lost(error),
+                better = self.replace(&pulse, random), if is_vital => Ended::Replaced(better),
                 better = self.verify(process), if is_vital => Ended::Replaced(better),
                 ended = self.upgrade(), if is_fallback => ended,
                 () = self.path.renewed_since(renewals), if !is_vital => Ended::Renewed,
@@ -419,14 +409,14 @@ impl Dialler {
         // The set polls it only when it is woken, and not for each message that is sent.
         let mut ending = FuturesUnordered::from_iter([ending]);
         tokio::select! {
-            error = self.write_forever(writer, &pulse, answers, level) => Ended::Lost(error),
+            error = self.write_forever(writer, &pulse, level) => Ended::Lost(error),
             Some(ended) = ending.next() => ended,
         }
     }
 
     /// Looks who listens at the peer's address whenever another process claims to be the peer.
     /// Returns the new connection if the peer has restarted.
-    async fn verify(&self, process: Option<u64>) -> Connection {
+    async fn verify(&self, process: u64) -> Connection {
         loop {
             self.path.challenged().await;
             match timeout(CONNECT_TIMEOUT, self.connect(&AtomicBool::new(false))).await {
@@ -470,29 +460,26 @@ impl Dialler {
         &self,
         mut writer: WriteHalf<Box<dyn Stream>>,
         pulse: &Pulse,
-        answers: bool,
         level: FeatureLevel,
     ) -> io::Error {
         let mut buffer = BytesMut::new();
-        if answers {
-            // On reading this, the acceptor takes the connection into use. Abandoned attempts never
-            // send it.
-            pulse.ask(Instant::now());
-            put_frame(&mut buffer, &[]);
-            if self.lane == Lane::Vital
-                && let Some((epoch, address)) = self.introduction.address()
-            {
-                put_frame(&mut buffer, &address_frame(epoch, &address));
-            }
-            if let Err(error) = self.write(&mut writer, &buffer).await {
-                return error;
-            }
+        // On reading this, the acceptor takes the connection into use. Abandoned attempts never
+        // send it.
+        pulse.ask(Instant::now());
+        put_frame(&mut buffer, &[]);
+        if self.lane == Lane::Vital
+            && let Some((epoch, address)) = self.introduction.address()
+        {
+            put_frame(&mut buffer, &address_frame(epoch, &address));
+        }
+        if let Err(error) = self.write(&mut writer, &buffer).await {
+            return error;
         }
         loop {
             let messages = tokio::select! {
                 biased;
                 messages = self.link.take(MESSAGES_PER_WRITE) => messages,
-                () = self.question_due(), if answers && self.lane == Lane::Vital => {
+                () = self.question_due(), if self.lane == Lane::Vital => {
                     if pulse.ask(Instant::now()) {
                         buffer.clear();
                         put_frame(&mut buffer, &[]);
@@ -521,7 +508,7 @@ impl Dialler {
                         );
                     }
                 }
-                if answers && pulse.ask(Instant::now()) {
+                if pulse.ask(Instant::now()) {
                     put_frame(&mut buffer, &[]);
                 }
                 self.link.sent_bytes.increment(buffer.len() as u64);
@@ -552,7 +539,6 @@ impl Dialler {
         &self,
         mut reader: ReadHalf<Box<dyn Stream>>,
         pulse: &Pulse,
-        answers: bool,
     ) -> io::Error {
         let mut bytes = [0; 16];
         loop {
@@ -563,7 +549,7 @@ impl Dialler {
                         "the peer closed the connection",
                     );
                 }
-                Ok(read) if answers => {
+                Ok(read) => {
                     self.path.trouble.note(bytes[read - 1]);
                     self.path.note_answer();
                     self.memory.note_report(bytes[read - 1]);
@@ -574,12 +560,6 @@ impl Dialler {
                     {
                         self.path.round_trips.note(now, round_trip);
                     }
-                }
-                Ok(_) => {
-                    return io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        "the peer sent unexpected data",
-                    );
                 }
                 Err(error) => return error,
             }

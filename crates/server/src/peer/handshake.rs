@@ -15,14 +15,8 @@ use crate::data::boot::SharedDataDir;
 use crate::membership::Known;
 use crate::tls::Names;
 
-/// The newest format of peer messages that this release supports.
+/// The format of the peer connections. Servers with an older one are refused.
 const FORMAT: u16 = 5;
-
-/// From this format on, an empty frame is a question, answered by one byte ([`super::pulse`]).
-pub(super) const FORMAT_OF_QUESTIONS: u16 = 4;
-
-/// From this format on, the acceptor's answer has its [`Process`], and the dialler sends its own.
-pub(super) const FORMAT_OF_PROCESSES: u16 = 5;
 
 /// What tells two servers apart that have the same cluster, epoch, member and disk.
 #[derive(Clone, Copy, Debug)]
@@ -130,6 +124,8 @@ pub(crate) enum RefusedPeer {
         known: FeatureLevel,
         in_force: FeatureLevel,
     },
+    #[error("member {member} runs a release before 0.4.0: upgrade it to 0.4.0 first")]
+    OlderFormat { member: ReplicaId },
     #[error(
         "the refused server is member {theirs}, but its certificate is member {named}'s: give each member its own, or one that names no member"
     )]
@@ -153,7 +149,7 @@ impl RefusedPeer {
             Self::SameMember { .. } | Self::Clone { .. } => "same_member",
             Self::Removed { .. } => "removed",
             Self::DiskChanged { .. } | Self::UnknownToSurvivor { .. } => "disk_changed",
-            Self::OlderRelease { .. } => "features",
+            Self::OlderRelease { .. } | Self::OlderFormat { .. } => "features",
             Self::OthersCertificate { .. } | Self::ClientsCertificate => "others_certificate",
             Self::Garbage { .. } => "garbage",
         }
@@ -163,11 +159,9 @@ impl RefusedPeer {
 pub(super) enum Answer {
     /// The connection is accepted.
     Welcome {
-        /// The newest format that the acceptor supports.
-        format: u16,
         /// The highest feature level that the acceptor supports.
         level: FeatureLevel,
-        process: Option<Process>,
+        process: Process,
     },
     /// The connection is refused, with the acceptor's message.
     Refused(String),
@@ -267,10 +261,7 @@ impl Introduction {
 
     /// The answer that accepts a dialler.
     pub(super) fn welcome(&self, theirs: &Handshake) -> Vec<u8> {
-        let mut frame = match theirs.format >= FORMAT_OF_PROCESSES {
-            true => [vec![3], self.process.to_bytes()].concat(),
-            false => vec![0],
-        };
+        let mut frame = [vec![3], self.process.to_bytes()].concat();
         frame.extend(encode_handshake(&self.to(theirs.from)));
         frame
     }
@@ -319,11 +310,9 @@ impl Introduction {
         names: &Names,
     ) -> Result<Answer, RefusedPeer> {
         match frame.split_first() {
-            Some((kind @ (0 | 3), body)) => {
-                let (process, body) = match kind {
-                    0 => (None, body),
-                    _ => Process::read(body).map(|(process, body)| (Some(process), body))?,
-                };
+            Some((0, _)) => Err(RefusedPeer::OlderFormat { member: peer }),
+            Some((3, body)) => {
+                let (process, body) = Process::read(body)?;
                 let theirs = decode_handshake(body).map_err(|error| RefusedPeer::Garbage {
                     why: error.to_string(),
                 })?;
@@ -333,20 +322,16 @@ impl Introduction {
                         expected: peer,
                     });
                 }
-                let (format, level) = (theirs.format, theirs.features.1);
-                self.check(&theirs, names).await.map(|()| Answer::Welcome {
-                    format,
-                    level,
-                    process,
-                })
+                self.check(&theirs, names).await?;
+                let level = theirs.features.1;
+                Ok(Answer::Welcome { level, process })
             }
             Some((1, text)) => Ok(Answer::Refused(words(text))),
             Some((2, rest)) if rest.len() >= 8 => {
                 let (epoch, text) = rest.split_at(8);
                 let epoch = epoch.try_into().expect("split at eight bytes");
                 let words = words(text);
-                // A member that has lost its disk speaks for another cluster. Releases before 0.4.0
-                // do not name their disks.
+                // A member that has lost its disk speaks for another cluster.
                 let disk = words.split_once(TOLD_BY_DISK);
                 if let Some(disk) = disk.and_then(|(_, it)| u64::from_str_radix(it, 16).ok()) {
                     self.check_disk(peer, disk).await?;
@@ -406,6 +391,11 @@ impl Introduction {
             return Err(RefusedPeer::OthersCertificate {
                 theirs: theirs.from,
                 named,
+            });
+        }
+        if theirs.format < FORMAT {
+            return Err(RefusedPeer::OlderFormat {
+                member: theirs.from,
             });
         }
         self.levels.check(self.own, theirs.from, theirs.features)?;

@@ -21,9 +21,7 @@ use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
 use super::frame::{FRAME_BYTES_MAX, read_address, read_hello, write_hello};
-use super::handshake::{
-    FORMAT_OF_PROCESSES, FORMAT_OF_QUESTIONS, Introduction, Process, RefusedPeer,
-};
+use super::handshake::{Introduction, Process, RefusedPeer};
 use super::path::Path;
 use super::stream::{Stream, adopt};
 use super::{Peers, lane_name};
@@ -153,8 +151,8 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
             }
             let (place, level) = ((accepted.peer, accepted.lane), accepted.level);
             let path = shared.peers.path(accepted.peer);
-            if let Some((path, process)) = path.as_ref().zip(accepted.process)
-                && path.is_clone(process).await
+            if let Some(path) = &path
+                && path.is_clone(accepted.process).await
             {
                 let why = RefusedPeer::Clone {
                     member: accepted.peer,
@@ -204,27 +202,23 @@ struct Accepted {
     is_fallback: bool,
     peer: ReplicaId,
     lane: Lane,
-    /// Whether the dialler sends liveness questions.
-    asks: bool,
     /// The highest feature level that the dialler supports.
     level: FeatureLevel,
-    /// The incarnation of the dialler's process; older releases do not tell.
-    process: Option<u64>,
+    /// The incarnation of the dialler's process.
+    process: u64,
 }
 
 impl Accepted {
     /// Waits until the dialler uses the connection. It may have opened several and uses the first
     /// that works; only that one may replace an earlier connection.
     async fn begun(mut self, answer: u8) -> Option<Self> {
-        if self.asks {
-            let mut length = [0; 4];
-            self.stream.read_exact(&mut length).await.ok()?;
-            if u32::from_be_bytes(length) != 0 {
-                return None;
-            }
-            self.stream.write_all(&[answer]).await.ok()?;
-            self.stream.flush().await.ok()?;
+        let mut length = [0; 4];
+        self.stream.read_exact(&mut length).await.ok()?;
+        if u32::from_be_bytes(length) != 0 {
+            return None;
         }
+        self.stream.write_all(&[answer]).await.ok()?;
+        self.stream.flush().await.ok()?;
         Some(self)
     }
 }
@@ -290,18 +284,14 @@ impl Shared {
                 write_hello(&mut *stream, &self.introduction.welcome(&theirs))
                     .await
                     .ok()?;
-                let mut process = None;
-                if theirs.format >= FORMAT_OF_PROCESSES {
-                    let frame = read_hello(&mut *stream).await.ok()?;
-                    let read = Process::read(&frame).and_then(|(it, _)| {
-                        self.introduction.check_origin(it).map(|()| it.incarnation)
-                    });
-                    let read =
-                        read.inspect_err(|why| self.refuse_process(theirs.from, address, why));
-                    process = Some(read.ok()?);
-                    // A dialler sends this frame only once it has accepted this server's disk.
-                    self.introduction.probation.note(theirs.from, false);
-                }
+                let frame = read_hello(&mut *stream).await.ok()?;
+                let read = Process::read(&frame).and_then(|(it, _)| {
+                    self.introduction.check_origin(it).map(|()| it.incarnation)
+                });
+                let read = read.inspect_err(|why| self.refuse_process(theirs.from, address, why));
+                let process = read.ok()?;
+                // A dialler sends this frame only once it has accepted this server's disk.
+                self.introduction.probation.note(theirs.from, false);
                 if tls.is_some() {
                     rollout.note_accepted(theirs.from);
                 }
@@ -310,7 +300,6 @@ impl Shared {
                     is_fallback,
                     peer: theirs.from,
                     lane,
-                    asks: theirs.format >= FORMAT_OF_QUESTIONS,
                     level: theirs.features.1,
                     process,
                 })
@@ -396,7 +385,6 @@ impl Shared {
             mut stream,
             peer,
             lane,
-            asks,
             ..
         } = accepted;
         if let Err(error) = adopt(&mut *stream) {
@@ -416,7 +404,7 @@ impl Shared {
                     return;
                 }
             };
-            if frame.is_empty() && asks {
+            if frame.is_empty() {
                 let answer = [self.peers.memory.report() | self.peers.own_trouble.bits()];
                 if answers.write_all(&answer).await.is_err() || answers.flush().await.is_err() {
                     return;

@@ -45,8 +45,8 @@ struct State {
     /// How often the vital lane has connected. Connections from before may be dead without knowing
     /// it.
     renewals: u64,
-    /// The incarnation of the process that the vital lane is connected to, if it tells.
-    process: Option<u64>,
+    /// The incarnation of the process that the vital lane is connected to.
+    process: u64,
     /// How often that process was found again at the peer's address.
     confirmations: u64,
     /// How often the peer has connected here. After that it can probably be reached, too.
@@ -120,7 +120,7 @@ impl Path {
     }
 
     /// The vital lane has a new connection.
-    pub(super) fn renew(&self, process: Option<u64>) {
+    pub(super) fn renew(&self, process: u64) {
         self.state.send_modify(|state| {
             (state.is_up, state.process) = (true, process);
             (state.renewals, state.doubted_at) = (state.renewals + 1, None);
@@ -131,7 +131,7 @@ impl Path {
     /// Whether a process that claims to be the peer is a copy of it: another one still answers at
     /// the peer's address.
     pub(super) async fn is_clone(&self, claimant: u64) -> bool {
-        let is_taken = |it: &State| it.is_up && it.process.is_some_and(|it| it != claimant);
+        let is_taken = |it: &State| it.is_up && it.process != claimant;
         let mut state = self.state.subscribe();
         let before = *state.borrow_and_update();
         if !is_taken(&before) {
@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn a_connection_without_answers_counts_as_down() {
         let path = Path::new(ReplicaId(2), Arc::new(Inbox::new()));
-        path.renew(None);
+        path.renew(1);
         path.set_doubt(true);
         assert!(path.down_for() > Duration::ZERO);
         path.set_doubt(false);
@@ -265,7 +265,7 @@ mod tests {
     fn only_both_ways_closed_and_a_refusal_are_a_hint_and_it_is_given_once() {
         let inbox = Arc::new(Inbox::new());
         let path = Arc::new(Path::new(ReplicaId(2), Arc::clone(&inbox)));
-        path.renew(None);
+        path.renew(1);
         let visit = path.visit();
         path.lose();
         path.refuse();
@@ -273,7 +273,7 @@ mod tests {
         drop(visit);
         path.refuse();
         assert_eq!(hints(&inbox), 1);
-        path.renew(None);
+        path.renew(1);
         drop(path.visit());
         assert_eq!(hints(&inbox), 0, "it can be reached");
         path.lose();

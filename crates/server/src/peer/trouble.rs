@@ -1,5 +1,5 @@
 //! What is wrong with a server, for its peers' consoles. The two highest bits of the byte that
-//! answers a liveness question carry it. Older releases send 0.
+//! answers a liveness question carry it.
 
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 

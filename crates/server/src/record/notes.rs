@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply, Rule};
+use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply};
 use quorate_types::Principal;
 use tokio::time::{Instant, sleep};
 
@@ -53,7 +53,7 @@ impl ApiState {
     /// tried.
     pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
         let state = &self.publisher.version().state;
-        if state.record().is_recorded() && state.has(Rule::ServerAuditItems) {
+        if state.record().is_recorded() {
             self.denials.add(Some(user.clone()), call, 1);
         }
     }

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use quorate_consensus::MemberChange;
-use quorate_coord::Rule;
 use quorate_replica::{PeerMessage, RecordPart};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -44,7 +43,7 @@ impl ApiState {
         let size = state.record().tree().size();
         let mut staying = Vec::from_iter(self.membership.borrow().members().keys().copied());
         staying.retain(|it| *it != leaving);
-        if size == 0 || !state.has(Rule::AuditCopies) || staying.is_empty() {
+        if size == 0 || staying.is_empty() {
             return Ok(());
         }
         self.record

@@ -123,7 +123,7 @@ async fn taking_steps_with_only_the_id_of_a_live_session_is_an_error() {
         session,
         known: Revision::ZERO,
     };
-    let answer = cluster.client(0).await.take_steps(request, PATIENCE).await;
+    let answer = cluster.client(0).await.take_orders(request, PATIENCE).await;
     assert_eq!(answer.unwrap_err().kind, ApiErrorKind::UnknownSession);
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::{
     NodeName, OperationNumber, OperationOrder, OperationPlan, OperationStep, Principal, Revision,
-    SessionKey, StepOrder, StepResult,
+    SessionKey, StepResult,
 };
 use serde::Serialize;
 
@@ -35,17 +35,6 @@ pub struct ListOperations {
     pub freshness: Freshness,
     /// Only this one, with all its steps.
     pub number: Option<OperationNumber>,
-}
-
-/// Operations, and the agents that carry out their steps.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct OperationList {
-    /// The revision that they are from.
-    pub revision: Revision,
-    /// The operations, the oldest first.
-    pub operations: Vec<OperationView>,
-    /// The agents.
-    pub agents: Vec<AgentView>,
 }
 
 /// How an operation stands.
@@ -150,17 +139,6 @@ pub struct SteerOperation {
     pub order: OperationOrder,
 }
 
-/// Offers to carry out steps on a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OfferSteps {
-    /// The part that all changes have.
-    pub mutation: Mutation,
-    /// The agent's session.
-    pub session: SessionKey,
-    /// What it offers.
-    pub agent: AgentView,
-}
-
 /// Asks what an agent is to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeSteps {
@@ -168,15 +146,6 @@ pub struct TakeSteps {
     pub session: SessionKey,
     /// The revision of the last answer; 0: there was none.
     pub known: Revision,
-}
-
-/// What an agent is to do.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StepOrders {
-    /// All of it. It stops what is no longer among them.
-    pub orders: Vec<StepOrder>,
-    /// When any agent's orders changed last.
-    pub revision: Revision,
 }
 
 /// Reports what became of a step.

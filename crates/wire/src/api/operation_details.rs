@@ -7,9 +7,7 @@ use quorate_types::{
 use serde::Serialize;
 
 use super::extensible::extensible;
-use super::{
-    AgentView, Mutation, OperationList, OperationStatus, OperationView, StepStatus, StepView,
-};
+use super::{AgentView, Mutation, OperationView, StepView};
 
 extensible! {
     /// Starts an operation with pacing.
@@ -235,40 +233,5 @@ extensible! {
         has_session: bool,
         /// Why the node counts as unavailable, for people.
         unavailable: Option<String>,
-    }
-}
-
-/// What can be told from the answer of a server that is older than 0.3.0.
-impl From<OperationList> for OperationDetails {
-    fn from(list: OperationList) -> Self {
-        let operations = list.operations.into_iter().map(|mut view| {
-            let steps = std::mem::take(&mut view.each);
-            let skipped = steps.iter().filter(|it| it.status == StepStatus::Skipped);
-            let skipped = skipped.count() as u32;
-            let each = steps
-                .into_iter()
-                .map(|it| StepDetail::new(it, None, None, String::new(), String::new()));
-            OperationDetail {
-                pacing: OperationPacing::default(),
-                is_over: matches!(view.status, OperationStatus::Done | OperationStatus::Undone),
-                is_cancelled: false,
-                steps_succeeded: match view.status {
-                    OperationStatus::Undoing | OperationStatus::Undone => 0,
-                    _ => view.steps_done.saturating_sub(skipped),
-                },
-                steps_skipped: skipped * u32::from(view.status == OperationStatus::Done),
-                excluded: Vec::new(),
-                each: each.collect(),
-                view,
-            }
-        });
-        let agents = (list.agents.into_iter())
-            .map(|view| AgentDetail::new(view, true, NodeHealth::Unchecked, false, None));
-        Self::new(
-            list.revision,
-            operations.collect(),
-            agents.collect(),
-            FeatureLevel(2),
-        )
     }
 }

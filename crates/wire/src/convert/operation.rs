@@ -38,11 +38,8 @@ same_fields! {
     StartOperation <=> StartOperationRequest { mutation, plan }
     OperationStarted <=> StartOperationReply { revision, number }
     ListOperations <=> ListOperationsRequest { freshness, number }
-    OperationList <=> ListOperationsReply { revision, operations, agents }
     SteerOperation <=> SteerOperationRequest { mutation, number, order }
-    OfferSteps <=> OfferStepsRequest { mutation, session, agent }
     TakeSteps <=> TakeStepsRequest { session, known }
-    StepOrders <=> TakeStepsReply { orders, revision }
     ReportStep <=> ReportStepRequest { mutation, session, operation, step, attempt, result }
 }
 

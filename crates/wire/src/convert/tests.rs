@@ -358,11 +358,6 @@ fn every_call_survives_the_wire() {
         id: SessionId(3),
         created: Revision(2),
     };
-    check::<_, proto::OfferStepsRequest>(OfferSteps {
-        mutation,
-        session,
-        agent: agent(),
-    });
     let known = Revision(9);
     check::<_, proto::TakeStepsRequest>(TakeSteps { session, known });
     for result in [
@@ -474,23 +469,19 @@ fn every_answer_survives_the_wire() {
         steps_done: 3,
         each: steps.into_iter().map(step).collect(),
     };
-    check::<_, proto::ListOperationsReply>(OperationList {
-        revision,
-        operations: statuses.into_iter().map(operation).collect(),
-        agents: vec![agent()],
-    });
-    check::<_, proto::TakeStepsReply>(StepOrders {
-        orders: vec![StepOrder {
-            operation: number,
-            step: 1,
-            attempt: 2,
-            token: FencingToken(41),
-            run: "restart".to_owned(),
-            arguments: vec!["--now".to_owned()],
-            undoes: true,
-            is_repeated: true,
-        }],
-        revision,
+    for status in statuses {
+        check::<_, proto::OperationView>(operation(status));
+    }
+    check::<_, proto::AgentView>(agent());
+    check::<_, proto::StepOrder>(StepOrder {
+        operation: number,
+        step: 1,
+        attempt: 2,
+        token: FencingToken(41),
+        run: "restart".to_owned(),
+        arguments: vec!["--now".to_owned()],
+        undoes: true,
+        is_repeated: true,
     });
     check::<_, proto::ProveRecordReply>(RecordProof {
         checkpoint: "quorate/7".to_owned(),

@@ -2765,15 +2765,6 @@ pub struct ListOperationsRequest {
     #[prost(uint64, tag = "2")]
     pub number: u64,
 }
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ListOperationsReply {
-    #[prost(uint64, tag = "1")]
-    pub revision: u64,
-    #[prost(message, repeated, tag = "2")]
-    pub operations: ::prost::alloc::vec::Vec<OperationView>,
-    #[prost(message, repeated, tag = "3")]
-    pub agents: ::prost::alloc::vec::Vec<AgentView>,
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SteerOperationRequest {
     #[prost(message, optional, tag = "1")]
@@ -2799,28 +2790,12 @@ pub mod steer_operation_request {
         Abort(bool),
     }
 }
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct OfferStepsRequest {
-    #[prost(message, optional, tag = "1")]
-    pub mutation: ::core::option::Option<Mutation>,
-    #[prost(message, optional, tag = "2")]
-    pub session: ::core::option::Option<SessionKey>,
-    #[prost(message, optional, tag = "3")]
-    pub agent: ::core::option::Option<AgentView>,
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TakeStepsRequest {
     #[prost(message, optional, tag = "1")]
     pub session: ::core::option::Option<SessionKey>,
     #[prost(uint64, tag = "2")]
     pub known: u64,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct TakeStepsReply {
-    #[prost(message, repeated, tag = "1")]
-    pub orders: ::prost::alloc::vec::Vec<StepOrder>,
-    #[prost(uint64, tag = "2")]
-    pub revision: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReportStepRequest {

@@ -33,10 +33,7 @@ pub enum Native {
     QueryRecord,
     ProveRecord,
     StartOperation,
-    ListOperations,
     SteerOperation,
-    OfferSteps,
-    TakeSteps,
     ReportStep,
     CreateShards,
     ListShards,
@@ -106,10 +103,7 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::QueryRecord, "/quorate.v1.Quorate/QueryRecord", false, false),
     Rpc::new(Native::ProveRecord, "/quorate.v1.Quorate/ProveRecord", false, false),
     Rpc::new(Native::StartOperation, "/quorate.v1.Quorate/StartOperation", false, false),
-    Rpc::new(Native::ListOperations, "/quorate.v1.Quorate/ListOperations", false, false),
     Rpc::new(Native::SteerOperation, "/quorate.v1.Quorate/SteerOperation", false, false),
-    Rpc::new(Native::OfferSteps, "/quorate.v1.Quorate/OfferSteps", false, false),
-    Rpc::new(Native::TakeSteps, "/quorate.v1.Quorate/TakeSteps", false, false),
     Rpc::new(Native::ReportStep, "/quorate.v1.Quorate/ReportStep", false, false),
     Rpc::new(Native::CreateShards, "/quorate.v1.Quorate/CreateShards", false, false),
     Rpc::new(Native::ListShards, "/quorate.v1.Quorate/ListShards", false, false),
@@ -282,10 +276,7 @@ pub(crate) mod request {
     pub(crate) type QueryRecord = crate::proto::ReadRecordRequest;
     pub(crate) type ProveRecord = crate::proto::ProveRecordRequest;
     pub(crate) type StartOperation = crate::proto::StartOperationRequest;
-    pub(crate) type ListOperations = crate::proto::ListOperationsRequest;
     pub(crate) type SteerOperation = crate::proto::SteerOperationRequest;
-    pub(crate) type OfferSteps = crate::proto::OfferStepsRequest;
-    pub(crate) type TakeSteps = crate::proto::TakeStepsRequest;
     pub(crate) type ReportStep = crate::proto::ReportStepRequest;
     pub(crate) type CreateShards = crate::proto::CreateShardsRequest;
     pub(crate) type ListShards = crate::proto::ListShardsRequest;
@@ -355,10 +346,7 @@ pub(crate) mod reply {
     pub(crate) type QueryRecord = crate::proto::ReadRecordReply;
     pub(crate) type ProveRecord = crate::proto::ProveRecordReply;
     pub(crate) type StartOperation = crate::proto::StartOperationReply;
-    pub(crate) type ListOperations = crate::proto::ListOperationsReply;
     pub(crate) type SteerOperation = crate::proto::MutationReply;
-    pub(crate) type OfferSteps = crate::proto::MutationReply;
-    pub(crate) type TakeSteps = crate::proto::TakeStepsReply;
     pub(crate) type ReportStep = crate::proto::MutationReply;
     pub(crate) type CreateShards = crate::proto::MutationReply;
     pub(crate) type ListShards = crate::proto::ListShardsReply;

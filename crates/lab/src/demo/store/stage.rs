@@ -198,8 +198,12 @@ impl Stage {
         let number = self.client.start_operation(plan).await?.number;
         loop {
             self.revive()?;
-            let found = self.client.list_operations(Some(number)).await?.operations;
-            let operation = found.first().context("the operation is gone")?;
+            let found = self
+                .client
+                .describe_operations(Some(number))
+                .await?
+                .operations;
+            let operation = &found.first().context("the operation is gone")?.view;
             match &operation.paused {
                 _ if operation.status == OperationStatus::Done => return Ok(()),
                 Some(why) => bail!("{} paused: {why}", operation.title),

@@ -478,16 +478,6 @@ class ListOperationsRequest(_message.Message):
     number: int
     def __init__(self, freshness: _Optional[_Union[Freshness, _Mapping]] = ..., number: _Optional[int] = ...) -> None: ...
 
-class ListOperationsReply(_message.Message):
-    __slots__ = ("revision", "operations", "agents")
-    REVISION_FIELD_NUMBER: _ClassVar[int]
-    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
-    AGENTS_FIELD_NUMBER: _ClassVar[int]
-    revision: int
-    operations: _containers.RepeatedCompositeFieldContainer[_operation_pb2.OperationView]
-    agents: _containers.RepeatedCompositeFieldContainer[_operation_pb2.AgentView]
-    def __init__(self, revision: _Optional[int] = ..., operations: _Optional[_Iterable[_Union[_operation_pb2.OperationView, _Mapping]]] = ..., agents: _Optional[_Iterable[_Union[_operation_pb2.AgentView, _Mapping]]] = ...) -> None: ...
-
 class SteerOperationRequest(_message.Message):
     __slots__ = ("mutation", "number", "pause", "resume", "retry", "skip", "abort")
     MUTATION_FIELD_NUMBER: _ClassVar[int]
@@ -506,16 +496,6 @@ class SteerOperationRequest(_message.Message):
     abort: bool
     def __init__(self, mutation: _Optional[_Union[Mutation, _Mapping]] = ..., number: _Optional[int] = ..., pause: _Optional[bool] = ..., resume: _Optional[bool] = ..., retry: _Optional[bool] = ..., skip: _Optional[int] = ..., abort: _Optional[bool] = ...) -> None: ...
 
-class OfferStepsRequest(_message.Message):
-    __slots__ = ("mutation", "session", "agent")
-    MUTATION_FIELD_NUMBER: _ClassVar[int]
-    SESSION_FIELD_NUMBER: _ClassVar[int]
-    AGENT_FIELD_NUMBER: _ClassVar[int]
-    mutation: Mutation
-    session: _tenure_pb2.SessionKey
-    agent: _operation_pb2.AgentView
-    def __init__(self, mutation: _Optional[_Union[Mutation, _Mapping]] = ..., session: _Optional[_Union[_tenure_pb2.SessionKey, _Mapping]] = ..., agent: _Optional[_Union[_operation_pb2.AgentView, _Mapping]] = ...) -> None: ...
-
 class TakeStepsRequest(_message.Message):
     __slots__ = ("session", "known")
     SESSION_FIELD_NUMBER: _ClassVar[int]
@@ -523,14 +503,6 @@ class TakeStepsRequest(_message.Message):
     session: _tenure_pb2.SessionKey
     known: int
     def __init__(self, session: _Optional[_Union[_tenure_pb2.SessionKey, _Mapping]] = ..., known: _Optional[int] = ...) -> None: ...
-
-class TakeStepsReply(_message.Message):
-    __slots__ = ("orders", "revision")
-    ORDERS_FIELD_NUMBER: _ClassVar[int]
-    REVISION_FIELD_NUMBER: _ClassVar[int]
-    orders: _containers.RepeatedCompositeFieldContainer[_operation_pb2.StepOrder]
-    revision: int
-    def __init__(self, orders: _Optional[_Iterable[_Union[_operation_pb2.StepOrder, _Mapping]]] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class ReportStepRequest(_message.Message):
     __slots__ = ("mutation", "session", "operation", "step", "attempt", "done", "failed", "running")

@@ -199,25 +199,10 @@ class QuorateStub:
                 request_serializer=quorate_dot_v1_dot_service__pb2.StartOperationRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_service__pb2.StartOperationReply.FromString,
                 _registered_method=True)
-        self.ListOperations = channel.unary_unary(
-                '/quorate.v1.Quorate/ListOperations',
-                request_serializer=quorate_dot_v1_dot_service__pb2.ListOperationsRequest.SerializeToString,
-                response_deserializer=quorate_dot_v1_dot_service__pb2.ListOperationsReply.FromString,
-                _registered_method=True)
         self.SteerOperation = channel.unary_unary(
                 '/quorate.v1.Quorate/SteerOperation',
                 request_serializer=quorate_dot_v1_dot_service__pb2.SteerOperationRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
-                _registered_method=True)
-        self.OfferSteps = channel.unary_unary(
-                '/quorate.v1.Quorate/OfferSteps',
-                request_serializer=quorate_dot_v1_dot_service__pb2.OfferStepsRequest.SerializeToString,
-                response_deserializer=quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
-                _registered_method=True)
-        self.TakeSteps = channel.unary_unary(
-                '/quorate.v1.Quorate/TakeSteps',
-                request_serializer=quorate_dot_v1_dot_service__pb2.TakeStepsRequest.SerializeToString,
-                response_deserializer=quorate_dot_v1_dot_service__pb2.TakeStepsReply.FromString,
                 _registered_method=True)
         self.ReportStep = channel.unary_unary(
                 '/quorate.v1.Quorate/ReportStep',
@@ -623,13 +608,6 @@ class QuorateServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
-    def ListOperations(self, request, context):
-        """All operations that are remembered, and the agents.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
     def SteerOperation(self, request, context):
         """Pauses, resumes or aborts an operation, or changes what becomes of its steps.
         """
@@ -637,22 +615,8 @@ class QuorateServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
-    def OfferSteps(self, request, context):
-        """Offers to carry out steps on a node, for a session.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
-    def TakeSteps(self, request, context):
-        """What the session's agent is to do. Answers once that changed, or after some seconds.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
     def ReportStep(self, request, context):
-        """Reports what became of a step.
+        """Reports how far a step is.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -1066,25 +1030,10 @@ def add_QuorateServicer_to_server(servicer, server):
                     request_deserializer=quorate_dot_v1_dot_service__pb2.StartOperationRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_service__pb2.StartOperationReply.SerializeToString,
             ),
-            'ListOperations': grpc.unary_unary_rpc_method_handler(
-                    servicer.ListOperations,
-                    request_deserializer=quorate_dot_v1_dot_service__pb2.ListOperationsRequest.FromString,
-                    response_serializer=quorate_dot_v1_dot_service__pb2.ListOperationsReply.SerializeToString,
-            ),
             'SteerOperation': grpc.unary_unary_rpc_method_handler(
                     servicer.SteerOperation,
                     request_deserializer=quorate_dot_v1_dot_service__pb2.SteerOperationRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_service__pb2.MutationReply.SerializeToString,
-            ),
-            'OfferSteps': grpc.unary_unary_rpc_method_handler(
-                    servicer.OfferSteps,
-                    request_deserializer=quorate_dot_v1_dot_service__pb2.OfferStepsRequest.FromString,
-                    response_serializer=quorate_dot_v1_dot_service__pb2.MutationReply.SerializeToString,
-            ),
-            'TakeSteps': grpc.unary_unary_rpc_method_handler(
-                    servicer.TakeSteps,
-                    request_deserializer=quorate_dot_v1_dot_service__pb2.TakeStepsRequest.FromString,
-                    response_serializer=quorate_dot_v1_dot_service__pb2.TakeStepsReply.SerializeToString,
             ),
             'ReportStep': grpc.unary_unary_rpc_method_handler(
                     servicer.ReportStep,
@@ -2137,33 +2086,6 @@ class Quorate:
             _registered_method=True)
 
     @staticmethod
-    def ListOperations(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(
-            request,
-            target,
-            '/quorate.v1.Quorate/ListOperations',
-            quorate_dot_v1_dot_service__pb2.ListOperationsRequest.SerializeToString,
-            quorate_dot_v1_dot_service__pb2.ListOperationsReply.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
-
-    @staticmethod
     def SteerOperation(request,
             target,
             options=(),
@@ -2180,60 +2102,6 @@ class Quorate:
             '/quorate.v1.Quorate/SteerOperation',
             quorate_dot_v1_dot_service__pb2.SteerOperationRequest.SerializeToString,
             quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
-
-    @staticmethod
-    def OfferSteps(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(
-            request,
-            target,
-            '/quorate.v1.Quorate/OfferSteps',
-            quorate_dot_v1_dot_service__pb2.OfferStepsRequest.SerializeToString,
-            quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
-
-    @staticmethod
-    def TakeSteps(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(
-            request,
-            target,
-            '/quorate.v1.Quorate/TakeSteps',
-            quorate_dot_v1_dot_service__pb2.TakeStepsRequest.SerializeToString,
-            quorate_dot_v1_dot_service__pb2.TakeStepsReply.FromString,
             options,
             channel_credentials,
             insecure,
