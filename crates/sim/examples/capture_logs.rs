@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::Parser;
 use quorate_sim::checkers::Violation;
 use quorate_sim::run::run_seed;
-use quorate_sim::{capture, databases, fleet, floods, scenarios, stores, teams};
+use quorate_sim::{capture, databases, fleet, floods, scenarios, stores, teams, zookeeper};
 
 /// Writes one file `WORLD-SEED.log` for each seed.
 #[derive(Parser)]
 struct Options {
     /// Where to write.
     folder: PathBuf,
-    /// main, stores, fleet, teams, databases, floods, or the name of a scenario.
+    /// main, stores, fleet, teams, databases, floods, zookeeper, or the name of a scenario.
     world: String,
     /// The seeds to run.
     #[arg(required = true)]
@@ -27,6 +27,7 @@ fn run(world: &str, seed: u64) -> Option<Violation> {
         "teams" => teams::run(seed, false).1,
         "databases" => databases::run(seed, false).1,
         "floods" => floods::run(seed, false).1,
+        "zookeeper" => zookeeper::run(seed, false).1,
         name => match scenarios::named(name)[..] {
             [scenario] => scenario.run_seed(seed, false).violation,
             _ => panic!("`{name}` is neither a world nor one scenario"),

@@ -40,8 +40,11 @@ pub(crate) fn committed(entry: &Entry<Envelope>) {
     append(|| entry_line(entry));
 }
 
-/// Captures the command that `state` has just applied.
+/// Captures the command that `state` has just applied. Of several states, the last one counts.
 pub(crate) fn applied(state: &State, envelope: &Envelope) {
+    if state.applied().0.0 == 1 {
+        LOG.with_borrow_mut(|log| log.iter_mut().for_each(String::clear));
+    }
     append(|| {
         let (index, term) = state.applied();
         let body = Body::Command(envelope.clone().into());
