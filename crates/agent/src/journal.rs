@@ -122,8 +122,6 @@ impl Journal {
             }
             Ok(entry) if entry.token >= first => Some(entry.fate),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Some(Fate::Unknown),
-            // Below feature level 3, `first` is zero, and a missing entry has to be trusted.
-            _ if first == FencingToken::ZERO => None,
             _ => self
                 .since()
                 .is_none_or(|since| since > first)

@@ -277,7 +277,7 @@ fn open_journal(config: &Config, session: &Session) -> Result<Journal, AgentErro
         }
     }
     if config.state_dir.is_none() {
-        // Agents of 0.2.0 needed no directory, and their files keep working.
+        // As in a container without a writable home: docs/reference/agent.md#the-file.
         let temporary = tempfile::Builder::new().prefix("quorate-agent-").tempdir();
         if let Ok(journal) = temporary.and_then(|it| Journal::open(it.keep())) {
             log(&format!(

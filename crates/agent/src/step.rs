@@ -10,9 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_client::api::AgentOrder;
-use quorate_client::{
-    FencingToken, Session, StepOutcome, StepProgress, StepReport, Time, boot_time,
-};
+use quorate_client::{Session, StepOutcome, StepProgress, StepReport, Time, boot_time};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::{interval, sleep, timeout};
 
@@ -172,9 +170,9 @@ impl Step<'_> {
                 _ => return Err(StepOutcome::Failed(why)),
             }
         }
-        self.await_check()
-            .await
-            .inspect_err(|_| self.forget_success())
+        // An operator may roll the node back before a retry, so the success must not count again.
+        let checked = self.await_check().await;
+        checked.inspect_err(|_| self.record(Fate::Unknown))
     }
 
     /// The servers drain only the groups that they elect, not a database's own primary.
@@ -191,17 +189,6 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// An operator may roll the node back before a retry, so the success must not count again.
-    fn forget_success(&self) {
-        // Below feature level 3 a retry looks like an interruption, and only `done` could go on.
-        let is_stuck = self.order.first_token == FencingToken::ZERO && self.recipe.done.is_empty();
-        self.record(if is_stuck {
-            Fate::Failed
-        } else {
-            Fate::Unknown
-        });
-    }
-
     fn record(&self, fate: Fate) {
         let order = &self.order.order;
         let token = order.token;
@@ -216,17 +203,16 @@ impl Step<'_> {
         let (order, recipe) = (&self.order.order, self.recipe);
         let first = self.order.first_token;
         let fate = self.agent.journal.fate_of(order, first);
-        // Below feature level 3, the servers do not tell an interruption from an operator's retry.
-        let is_interrupted = self.order.is_interrupted || first == FencingToken::ZERO;
+        let is_interrupted = self.order.is_interrupted;
         match fate {
             Some(Fate::Succeeded) if is_interrupted => Ok(true),
             // The servers may not have heard of the failure, which counts against `--tries`.
-            Some(Fate::Failed) if self.order.is_interrupted => Err(StepOutcome::Failed(
+            Some(Fate::Failed) if is_interrupted => Err(StepOutcome::Failed(
                 "it failed, and then its agent was lost".into(),
             )),
             Some(Fate::Failed) => Ok(false),
             // Earlier orders on this node did not start. Only those on another leader may have.
-            None if first != FencingToken::ZERO && first != order.token => Ok(false),
+            None if first != order.token => Ok(false),
             Some(Fate::Unknown) if is_interrupted && recipe.done.is_empty() => {
                 Err(self.in_doubt(INTERRUPTED))
             }
@@ -253,12 +239,7 @@ impl Step<'_> {
         if !self.recipe.done.is_empty() {
             return StepOutcome::Failed(why);
         }
-        StepOutcome::NeedsOperator(if self.order.first_token == FencingToken::ZERO {
-            let entry = self.agent.journal.path_of(&self.order.order);
-            format!("{why}; skip it, or delete {} and retry", entry.display())
-        } else {
-            format!("{why}; look at the node, then retry or skip")
-        })
+        StepOutcome::NeedsOperator(format!("{why}; look at the node, then retry or skip"))
     }
 
     async fn await_check(&mut self) -> Result<(), StepOutcome> {

@@ -92,8 +92,6 @@ pub struct SetOptions {
     pub winner: Option<NodeName>,
     /// Whether failover is paused.
     pub is_paused: bool,
-    /// Whether primaries may ask for link promises. An agent that returned to 0.3.0 would break one.
-    pub allows_links: bool,
 }
 
 /// Manages one database.

@@ -2,6 +2,8 @@
 //!
 //! An agent believes only the answers of peers that it has dialled, at addresses from the servers.
 //! A question changes nothing that could harm.
+//!
+//! Agents of the previous release read and write the same JSON, so a new field needs a default.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,17 +51,14 @@ pub struct Serving {
     /// The nodes that may replicate from it.
     pub admitted: Vec<NodeName>,
     /// Where it asks each node. Another agent with the same name is not admitted.
-    #[serde(default)]
     pub ports: BTreeMap<NodeName, String>,
     /// Whether it waits for a successor to catch up.
     pub is_handing_over: bool,
     /// Whether only promises keep it writable.
     pub is_on_promises: bool,
     /// Set if it asks for link promises: the nodes that have given one.
-    #[serde(default)]
     pub linked: Option<Vec<NodeName>>,
     /// Whether its database would go on taking writes without any agent.
-    #[serde(default)]
     pub outlasts_agents: bool,
 }
 
@@ -85,52 +84,39 @@ pub struct Status {
     /// The last tenure whose deadline it has let pass. Only links can have extended that.
     pub stopped: FencingToken,
     /// Whether the agent has seen its database dead or read-only after it last told it to lead.
-    #[serde(default)]
     pub is_demoted: bool,
     /// The token of the poll that it could answer. Zero while it lags, or does not reach the
     /// servers.
     pub polled: FencingToken,
-    /// As `polled`, but also while it lags. Agents of 0.3.0 do not say.
-    #[serde(default)]
-    pub asked: Option<FencingToken>,
+    /// As `polled`, but also while it lags.
+    pub asked: FencingToken,
     /// Whether the agent is about to exit.
-    #[serde(default)]
     pub is_leaving: bool,
     /// Whether it has not heard from the servers for some seconds.
-    #[serde(default)]
     pub is_cut_off: bool,
     /// Whether it is a former primary that is about to answer the poll in a new session.
-    #[serde(default)]
     pub is_rejoining: bool,
     /// Whether its database is silent, but not known to be dead.
-    #[serde(default)]
     pub is_hung: bool,
     /// Whether its database loads a full sync. It then answers a poll that another copy can win.
-    #[serde(default)]
     pub is_loading: bool,
     /// The histories that it knows.
     pub lineages: Vec<Lineage>,
     /// The last restart through which its copy has kept its id.
-    #[serde(default)]
     pub restart: Option<Restart>,
     /// The same for its peers, as far as it has seen.
-    #[serde(default)]
     pub witnessed: BTreeMap<NodeName, Restart>,
     /// The promise that the question asked for, if it is given.
     pub promise: Option<Promise>,
     /// Its stored link promise.
-    #[serde(default)]
     pub link_promise: Option<Promise>,
     /// As [`LinkState::name`](crate::LinkState::name).
-    #[serde(default)]
     pub link_name: Option<String>,
     /// As in [`Observation`](crate::Observation).
-    #[serde(default)]
     pub version: Vec<u32>,
     /// As in [`Observation`](crate::Observation).
     pub priority: i32,
     /// As in [`Observation`](crate::Observation).
-    #[serde(default)]
     pub is_hidden: bool,
     /// As in [`Observation`](crate::Observation).
     pub attached: u32,
@@ -139,7 +125,6 @@ pub struct Status {
     /// Why it cannot stand in for another node.
     pub problem: Option<String>,
     /// What will cause an outage later, such as a password that no longer works.
-    #[serde(default)]
     pub warning: Option<String>,
 }
 

@@ -204,7 +204,7 @@ impl World {
             serving: (number == self.near(self.leader)).then_some(serving),
             stopped: FencingToken(self.near(self.token - 1)),
             polled: self.token(),
-            asked: self.rng.bool().then(|| self.token()),
+            asked: self.token(),
             is_demoted: self.rng.bool(),
             is_leaving: self.rarely(),
             link_promise: self.rng.bool().then_some(Promise { token, duration_ms }),
@@ -259,7 +259,6 @@ impl World {
                 first_primary: Some(node(self.rng.u64(..2))),
                 winner: self.rarely().then(|| node(self.rng.u64(..2))),
                 is_paused: self.rarely(),
-                allows_links: !self.rarely(),
             }),
             82 => {
                 (self.token, self.leader) = (self.token + 1, self.rng.u64(..2));

@@ -123,7 +123,7 @@ enum Message {
 struct World {
     random: Rng,
     weather: Weather,
-    /// Whether primaries ask for link promises. Released agents and modules do not.
+    /// Whether the database supports link promises, which the driver `exec` does not.
     has_links: bool,
     now_ms: u64,
     hosts: Vec<Host>,

@@ -356,8 +356,6 @@ impl Runner {
             first_primary: node_in(FIRST_PRIMARY_LABEL),
             winner: node_in(WINNER_LABEL),
             is_paused: self.backbone.is_paused,
-            // A cluster gets its identity with feature level 4, from which there is no way back.
-            allows_links: self.backbone.client.identity().is_some(),
         });
         self.peers.tasks.retain(|node, (_, task)| {
             let is_gone =

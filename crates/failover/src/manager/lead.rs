@@ -237,11 +237,8 @@ impl Manager {
         let needs_servers = |peer: &Status| {
             set.is_some_and(|set| set.member_on(&peer.node).is_some())
                 && !peer.is_cut_off
-                && match peer.asked {
-                    // After a restore, the servers end all sessions long before they poll.
-                    Some(asked) => asked > token,
-                    None => peer.polled > token || peer.problem.is_some(),
-                }
+                // After a restore, the servers end all sessions long before they poll.
+                && peer.asked > token
         };
         self.polled(now) > token && self.peers.fresh(now).any(needs_servers)
     }

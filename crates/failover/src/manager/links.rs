@@ -69,7 +69,7 @@ impl LinkPromises {
 impl Manager {
     pub(super) fn asks_for_links(&self) -> bool {
         let seen = self.database.last();
-        self.options.allows_links && seen.is_some_and(|seen| seen.link.is_supported)
+        seen.is_some_and(|seen| seen.link.is_supported)
     }
 
     /// The links that may extend this primary's deadline.

@@ -22,7 +22,7 @@ impl Manager {
             stopped: self.stopped,
             is_demoted: self.database.is_demoted(),
             polled: self.polled(now),
-            asked: Some(self.session.polled(now)),
+            asked: self.session.polled(now),
             is_leaving: self.leaving_since.is_some(),
             is_rejoining: now < self.rejoins_until,
             is_cut_off: self.session.is_cut_off(now),

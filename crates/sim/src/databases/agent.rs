@@ -198,7 +198,6 @@ impl World {
     fn step(&mut self, at: usize) {
         let options = SetOptions {
             first_primary: Some(self.hosts[0].name.clone()),
-            allows_links: self.has_links,
             ..SetOptions::default()
         };
         let (now, agent) = (self.hosts[at].time(self.now_ms), self.agent(at));

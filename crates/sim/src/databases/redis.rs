@@ -325,7 +325,7 @@ impl World {
             link: LinkState {
                 name: Some(at.to_string()),
                 replicas,
-                is_supported: true,
+                is_supported: self.has_links,
                 extended_until: redis.extended_until(),
             },
             version: Vec::new(),

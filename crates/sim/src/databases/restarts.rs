@@ -11,7 +11,7 @@ enum File {
     None,
     /// It has the history and the offset.
     Snapshot,
-    /// An append-only file without markers, as the fence of 0.3.0 leaves it.
+    /// An append-only file without markers, as Redis writes it without the fence.
     Unmarked,
     Marked,
     /// A primary's append-only file that lacks nothing, unless somebody has put back an older one.
