@@ -3,9 +3,11 @@
 //! Each of `database`, `session`, `peers`, `sync` and `tenure` (with `handover` and
 //! `member_change`) owns a part of the state. The rules that combine them are in `lead` for the
 //! primary, in `follow` for a replica, in `stand` for contending, in `links` for promises without
-//! agents, and in `leave` for an agent that exits. `view` shows the result.
+//! agents, and in `leave` for an agent that exits. `eligibility` has the table of who may stand,
+//! vote and lead. `view` shows the result.
 
 mod database;
+mod eligibility;
 mod follow;
 mod handover;
 mod lead;
@@ -31,6 +33,7 @@ use crate::driver::{Observation, Order, Outage};
 use crate::status::{Promise, Question, Serving};
 use crate::stored::{LastSession, Stored};
 use database::Database;
+use eligibility::Purpose;
 use follow::REJOIN_TIMEOUT;
 use peers::{Answer, News, Peers};
 pub use predecessor::Host;
@@ -309,15 +312,7 @@ impl Manager {
     /// handovers, and operations count it as down.
     #[must_use]
     pub fn wants_session(&self, now: Time) -> bool {
-        let can_stand = |seen: &Observation| {
-            !self.database.is_down(now)
-                && !self.makes_way(now)
-                && !self.parks_for_predecessor()
-                && !self.stands_aside(now)
-                && self.session.accepts_priority(self.priority(seen))
-        };
-        !self.session.is_lost()
-            && (self.has_tenure() || self.database.last().is_some_and(can_stand))
+        !self.session.is_lost() && (self.has_tenure() || self.may(now, Purpose::HoldSession))
     }
 
     fn check_invariants(&self, now: Time) {
@@ -437,7 +432,7 @@ impl Manager {
             polled: self.polled(now),
             serving: self.serving(now),
             lineage_count: self.stored.lineages.len(),
-            is_healthy: self.problem(now).is_none() && self.is_connected(now),
+            is_healthy: self.may(now, Purpose::BeHealthy) && self.is_connected(now),
             is_rejoining: now < self.rejoins_until,
             is_demoted: self.database.is_demoted(),
             is_leaving: self.leaving_since.is_some(),

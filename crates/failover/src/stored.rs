@@ -3,6 +3,7 @@
 mod restart;
 mod rollback;
 mod tail;
+mod vote;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use crate::driver::{Log, Observation, Role};
 use crate::manager::Host;
 use crate::status::Promise;
 pub use rollback::Restart;
+use vote::Vote;
 
 /// A copy that is more promotions behind counts as lost.
 const LINEAGES_MAX: usize = 16;
@@ -63,15 +65,8 @@ struct Identity {
     /// The last tail that was saved.
     #[serde(default)]
     saved: Option<TailRange>,
-    /// The position at which it has restarted, if it has provably lost nothing.
-    #[serde(default)]
-    complete_at: Option<DataPosition>,
-    /// How many restarts its id has survived.
-    #[serde(default)]
-    restarts: u32,
-    /// After one that no agent has watched: its earlier id, until enough peers have seen it.
-    #[serde(default)]
-    claim: Option<DataId>,
+    #[serde(flatten)]
+    vote: Vote,
     /// Whether it has restarted empty although it had files, as on a volume that is not mounted.
     #[serde(default)]
     lacks_files: bool,
@@ -312,7 +307,7 @@ impl Stored {
             };
             // One that has kept its vote did so by its file, which a failed sync has since voided.
             let copy = self.copy.as_ref()?;
-            (copy.origin.as_ref() == Some(id) && copy.complete_at.is_none()).then_some(rank)
+            (copy.origin.as_ref() == Some(id) && copy.vote == Vote::New).then_some(rank)
         })
     }
 
@@ -329,9 +324,8 @@ impl Stored {
         let known = self.position_in(id, seen.resync?.dropped);
         known.or_else(|| match copy.pin.as_ref().and_then(|pin| pin.log_of(id)) {
             Some(log) => self.position(log),
-            None => {
-                (copy.origin.as_ref() == Some(id)).then(|| copy.complete_at.unwrap_or_default())
-            }
+            None => (copy.origin.as_ref() == Some(id))
+                .then(|| copy.vote.complete_at().unwrap_or_default()),
         })
     }
 

@@ -71,6 +71,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn each_state_of_a_vote_keeps_the_fields_that_the_previous_release_reads() {
+        use serde_json::{Value, json};
+        let at = json!({"token": 7, "offset": 50});
+        for (complete_at, restarts, claim) in [
+            (&Value::Null, 0, None),
+            (&at, 2, Some(u64::MAX)),
+            (&at, 2, None),
+            (&at, 0, None),
+        ] {
+            let mut file = serde_json::to_value(Stored::default()).unwrap();
+            file["copy"] = json!({
+                "data": 9, "run": "r", "origin": null, "fork": null, "is_settled": true,
+                "followed": 7, "pin": null, "saved": null, "lacks_files": false,
+                "complete_at": complete_at, "restarts": restarts, "claim": claim,
+            });
+            let stored: Stored = serde_json::from_str(&file.to_string()).unwrap();
+            assert_eq!(serde_json::to_value(stored).unwrap(), file);
+        }
+    }
+
+    #[test]
     fn writes_reuse_the_space_of_two_files() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("db.json");

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_types::{DataPosition, FencingToken, PollAnswer, ReplicaReport, TenureId, Time};
 
+use super::eligibility::Purpose;
 use super::session::{Poll, PollPhase};
 use super::{Manager, Output, Settings};
 use crate::driver::{Observation, Order, Role, Tail};
@@ -202,7 +203,7 @@ impl Manager {
         };
         let is_ready = |peer: &&Status| peer.polled > token && peer.has_vote(set);
         let peers = self.peers.fresh(now);
-        let own = self.polled(now) > token && self.position(now).is_some() && self.is_member();
+        let own = self.polled(now) > token && self.may(now, Purpose::Vote);
         peers.filter(is_ready).count() + usize::from(own) >= set.answers_needed().max(1)
     }
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use quorate_types::{FencingToken, Member, NodeName, Position, ReplicaReport, Time};
 
-use super::handover::{HANDOVER_TIMEOUT, Handover, Outcome};
+use super::eligibility::Purpose;
+use super::handover::{Handover, Outcome};
 use super::tenure::{Downtime, Facts, Lead, Tenure};
 use super::{Manager, Output};
-use crate::driver::{Observation, Order, Role};
+use crate::driver::{Order, Role};
 use crate::status::{Serving, Status};
 
 /// How long a hung primary without a successor keeps its tenure. That blocks `accept-loss`.
@@ -124,7 +125,7 @@ impl Manager {
             let (token, lease) = (lead.token(), self.session.last_lease());
             let is_down = self.database.is_down(now);
             lead.note_downtime(is_down.then_some(Downtime { since: now, lease }));
-            if self.may_lead(now, token) {
+            if self.may(now, Purpose::Lead(token)) {
                 self.step_leading(now, token);
             } else {
                 self.stop_leading(now, None);
@@ -169,15 +170,10 @@ impl Manager {
 
     /// Takes up the tenure that the servers have given this node, or releases it.
     fn begin_leading(&mut self, now: Time, token: FencingToken) {
-        let may_begin = token > self.stored.led && self.may_lead(now, token);
-        let has_data = |seen: &&Observation| self.stored.position_to_lead(seen).is_some();
-        let Some(seen) = self
-            .database
-            .last()
-            .filter(|seen| may_begin && has_data(seen))
-        else {
+        if !self.may(now, Purpose::Promote(token)) {
             return self.release(token, None);
-        };
+        }
+        let seen = self.database.last().expect("it has data");
         self.stored.begin_tenure(token, &seen.log);
         if self.options.winner.is_some() {
             self.stored.disown_past();
@@ -203,36 +199,16 @@ impl Manager {
         (leader.node == self.settings.node).then_some(leader.token)
     }
 
-    fn may_lead(&self, now: Time, token: FencingToken) -> bool {
-        let is_elected = self.own_token() == Some(token) && token == self.stored.fence;
-        is_elected && self.is_fit_to_lead(now) && !self.must_yield(now, token)
-    }
-
-    /// Whether this copy and its agent can be the primary.
-    fn is_fit_to_lead(&self, now: Time) -> bool {
-        let role = self.database.last().map(|seen| &seen.role);
-        let follows = matches!(role, Some(Role::Following { .. }));
-        let exit_at = self
-            .leaving_since
-            .map(|since| since + HANDOVER_TIMEOUT * 3 / 2);
-        self.is_member()
-            && !follows
-            && !self.is_passed_over()
-            && !self.must_be_replaced(now)
-            && exit_at.is_none_or(|at| now < at)
-    }
-
-    /// Whether the tenure has to make way for an election.
-    fn must_yield(&self, now: Time, token: FencingToken) -> bool {
+    /// Whether a lost session ends the tenure. Without the servers no election could follow.
+    pub(super) fn has_lapsed(&self, now: Time) -> bool {
         let is_safe = |lead: &Lead| now < self.safe_until(lead);
         let goes_on = self.tenure.lead().is_some_and(is_safe) || self.session.is_cut_off(now);
-        let has_lapsed = self.session.is_lost() && !goes_on;
-        has_lapsed || self.can_replace(now, token) || self.must_rejoin(now, token)
+        self.session.is_lost() && !goes_on
     }
 
     /// Whether a primary without a session is to be elected again, which its own answer is enough
     /// for. That stops writes for a moment, so it waits until the servers poll another member too.
-    fn must_rejoin(&self, now: Time, token: FencingToken) -> bool {
+    pub(super) fn must_rejoin(&self, now: Time, token: FencingToken) -> bool {
         let set = self.session.set();
         let needs_servers = |peer: &Status| {
             set.is_some_and(|set| set.member_on(&peer.node).is_some())
@@ -253,25 +229,28 @@ impl Manager {
             && (self.answers_needed).is_some_and(|needed| healthy >= needed.max(1))
     }
 
+    /// A primary without a lease cannot reach the servers, so giving up would elect no successor.
+    pub(super) fn may_resign(&self, now: Time) -> bool {
+        (self.tenure.lead()).is_none_or(|lead| now < self.session.lease(lead.token()))
+    }
+
     /// A database that is down may come back, so it keeps its tenure while no poll could succeed,
     /// and for a while if it is only busy.
-    fn must_be_replaced(&self, now: Time) -> bool {
-        let makes_way = self.makes_way(now);
-        if !self.database.is_down(now) && !makes_way || self.options.is_paused {
+    pub(super) fn is_down_for_good(&self, now: Time) -> bool {
+        if !self.database.is_down(now) || self.options.is_paused {
             return false;
         }
         let Some(lead) = self.tenure.lead() else {
             return true;
         };
         let lease = self.session.lease(lead.token());
-        let is_lost = lead.downtime().is_some_and(|down| {
+        lead.downtime().is_some_and(|down| {
             let has_heard = self.session.has_contact_since(down.since) || lease > down.lease;
             let is_hopeless = self.database.is_dead() || now >= down.since + STALL_TIMEOUT;
             let is_busy =
                 self.database.is_working(now) && now < down.since + self.settings.busy_timeout;
             has_heard && !is_busy && (is_hopeless || self.may_have_successor(now))
-        });
-        now < lease && (makes_way || is_lost)
+        })
     }
 
     /// False if too many members have said that they could not answer a poll.

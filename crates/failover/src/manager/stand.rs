@@ -2,6 +2,7 @@
 
 use quorate_types::{ContenderSpec, FencingToken, ReplicaReport, ReplicaRole, Time};
 
+use super::eligibility::Purpose;
 use super::{Manager, Output};
 use crate::driver::{Log, Observation, Role};
 use crate::status::Status;
@@ -37,29 +38,15 @@ impl Manager {
         }
     }
 
-    /// Why the agent leaves a database alone that it has never managed.
-    pub(super) fn reason_to_abstain(&self, seen: &Observation) -> Option<&'static str> {
-        let Some(set) = self.session.set() else {
-            return Some(Status::NO_REPLICA);
-        };
-        let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
-        // An agent that has lost its file learns from its peers that the data is the set's.
-        let is_ours = matches!(seen.log, Log::History { .. })
-            && self.stored.exact_position(&seen.log).is_some();
-        let is_first = set.members.is_empty();
-        if is_first && self.options.first_primary.as_ref() != Some(&self.settings.node) {
-            // Whoever stands first is elected, and the others copy its data.
-            Some("it waits for the first primary")
-        } else if is_first && seen.role.is_linked() {
-            Some("it is to be the first primary, but replicates from another")
-        } else if !is_first && seen.role == Role::Primary && has_data && !is_ours {
-            Some(
-                "it is a primary with data of its own; \
-                 to have that replaced, run `REPLICAOF 127.0.0.1 0` there",
-            )
-        } else {
-            None
-        }
+    /// Whether the database is a primary with keys that no history of the set explains.
+    pub(super) fn has_foreign_data(&self) -> bool {
+        self.database.last().is_some_and(|seen| {
+            let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
+            // An agent that has lost its file learns from its peers that the data is the set's.
+            let is_ours = matches!(seen.log, Log::History { .. })
+                && self.stored.exact_position(&seen.log).is_some();
+            seen.role == Role::Primary && has_data && !is_ours
+        })
     }
 
     /// Whether the vote of this restarted copy would elect older data than a recovery, for which all
@@ -110,15 +97,11 @@ impl Manager {
 
     /// Stands with this copy, and asks for it to become a member.
     pub(super) fn report_copy(&mut self, now: Time) {
-        let (Some(seen), Some(assignment)) =
-            (self.database.current(now), self.session.assignment())
-        else {
-            return;
-        };
-        let abstains = !self.stored.is_managed && self.reason_to_abstain(seen).is_some();
-        if abstains || !self.session.is_report_due(now) || self.leaving_since.is_some() {
+        if !self.session.is_report_due(now) || !self.may(now, Purpose::Stand) {
             return;
         }
+        let seen = self.database.last().expect("it is not failing");
+        let assignment = self.session.assignment().expect("it has a replica");
         let shard = assignment.shard.clone();
         let data = self.stored.data().expect("the database was observed");
         let report = if assignment.standing != Some(data) {

@@ -1,10 +1,10 @@
 //! What a manager shows to peers, clients and operators.
 
-use quorate_types::{DataPosition, NodeHealth, NodeName, ReplicaSet, Time};
+use quorate_types::{DataPosition, NodeName, ReplicaSet, Time};
 
 use super::Manager;
 use crate::driver::{Log, Observation, Role};
-use crate::status::{NOT_IN_SYNC, Status, View};
+use crate::status::{Status, View};
 
 impl Manager {
     pub(super) fn status(&self, now: Time) -> Status {
@@ -54,40 +54,10 @@ impl Manager {
     }
 
     /// Another agent that manages the same process.
-    fn twin(&self, now: Time) -> Option<&NodeName> {
+    pub(super) fn twin(&self, now: Time) -> Option<&NodeName> {
         let id = self.server_id()?;
         let mut peers = self.peers.fresh(now);
         Some(&peers.find(|peer| peer.server_id.as_ref() == Some(id))?.node)
-    }
-
-    /// Why this node cannot stand in for another.
-    pub(super) fn problem(&self, now: Time) -> Option<String> {
-        let Some(seen) = self.database.current(now) else {
-            return Some(self.database.failure());
-        };
-        if let Some(why) = &seen.refusal {
-            return Some(format!("{}{why}", NodeHealth::DATABASE_FAILS));
-        }
-        if let Some(twin) = self.twin(now) {
-            return Some(format!(
-                "{twin} manages the same database; correct the address in one agent's file"
-            ));
-        }
-        let is_listed =
-            (self.session.set()).is_some_and(|set| set.member_on(&self.settings.node).is_some());
-        let problem = match self.reason_to_abstain(seen) {
-            Some(reason) if !self.stored.is_managed => reason,
-            _ if self.stands_aside(now) => Status::STANDS_ASIDE,
-            _ if self.session.assignment().is_none() => Status::NO_REPLICA,
-            _ if self.unsaved_tail(now).is_some() => "its diverged writes are not saved yet",
-            _ if !is_listed => "it is not a member of the replica set",
-            _ if !self.is_member() => {
-                "it may have lost writes, and has no vote until a primary confirms it"
-            }
-            _ if self.is_behind(now) => NOT_IN_SYNC,
-            _ => return None,
-        };
-        Some(problem.into())
     }
 
     fn primary(&self, now: Time) -> Option<(String, Time)> {

@@ -45,7 +45,7 @@ impl Stored {
             let is_origin = copy.origin.as_ref() == Some(id);
             return self.position_in(history, *offset).filter(|_| is_origin);
         };
-        Some(position.max(copy.complete_at.unwrap_or_default()))
+        Some(position.max(copy.vote.complete_at().unwrap_or_default()))
     }
 
     /// Lets a restarted copy keep its id if it has provably lost nothing. Call it before
@@ -67,10 +67,8 @@ impl Stored {
             return;
         };
         let copy = self.copy.as_mut().expect("it was made above");
-        copy.complete_at = earlier.complete_at.max(Some(end));
-        copy.restarts = earlier.restarts.saturating_add(1);
-        copy.claim = earlier.claim.or(Some(earlier.data));
-        if watched.is_some() && earlier.claim.is_none() {
+        copy.vote = earlier.vote.after_restart(earlier.data, end);
+        if watched.is_some() && earlier.vote.claim().is_none() {
             self.settle_claim(true);
         }
     }

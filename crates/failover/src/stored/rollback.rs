@@ -6,7 +6,7 @@
 use quorate_types::{DataId, DataPosition, NodeName};
 use serde::{Deserialize, Serialize};
 
-use super::Stored;
+use super::{Stored, Vote};
 use crate::status::Status;
 
 /// The last restart through which a copy has kept its id.
@@ -21,10 +21,10 @@ pub struct Restart {
 
 impl Stored {
     pub(crate) fn last_restart(&self) -> Option<Restart> {
-        let copy = self.copy.as_ref().filter(|copy| copy.restarts > 0)?;
+        let copy = self.copy.as_ref()?;
         Some(Restart {
-            data: copy.claim.unwrap_or(copy.data),
-            count: copy.restarts,
+            data: copy.vote.claim().unwrap_or(copy.data),
+            count: copy.vote.proof()?.restarts,
             run: copy.run.clone(),
         })
     }
@@ -49,22 +49,25 @@ impl Stored {
 
     /// Whether the copy has kept its vote through a restart, and has not moved on since.
     pub(crate) fn has_restarted_at(&self, position: DataPosition) -> bool {
-        (self.copy.as_ref())
-            .is_some_and(|copy| copy.restarts > 0 && copy.complete_at == Some(position))
+        let proof = self.copy.as_ref().and_then(|copy| copy.vote.proof());
+        proof.is_some_and(|proof| proof.complete_at == position)
     }
 
-    /// The id that this copy gets back once peers have had the chance to say that.
+    /// The id that this copy gets back once its peers have had the chance to object.
     pub(crate) fn claim(&self) -> Option<DataId> {
-        self.copy.as_ref()?.claim
+        self.copy.as_ref()?.vote.claim()
     }
 
     pub(crate) fn settle_claim(&mut self, is_granted: bool) {
         let Some(copy) = &mut self.copy else {
             return;
         };
-        match copy.claim.take().filter(|_| is_granted) {
-            Some(data) => copy.data = data,
-            None => copy.restarts = 0,
+        match copy.vote {
+            Vote::Claimed(id, proof) if is_granted => {
+                (copy.data, copy.vote) = (id, Vote::Valid(proof));
+            }
+            Vote::Claimed(_, proof) => copy.vote = Vote::Lost(proof.complete_at),
+            Vote::New | Vote::Valid(_) | Vote::Lost(_) => {}
         }
     }
 }
