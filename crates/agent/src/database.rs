@@ -58,7 +58,6 @@ pub(crate) struct Published {
     pub(crate) ports: Vec<String>,
     /// Until when the servers have confirmed the session.
     pub(crate) confirmed_until: Time,
-    pub(crate) is_paused: bool,
 }
 
 impl Published {

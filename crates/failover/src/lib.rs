@@ -4,6 +4,7 @@
 //! Deliberately absent: I/O, clocks and randomness, so that the simulator runs this code.
 
 mod driver;
+mod input;
 mod manager;
 mod status;
 mod stored;
@@ -11,6 +12,7 @@ mod stored;
 pub use driver::{
     LinkState, Links, Loaded, Log, Observation, Order, Outage, Resync, Role, Shutdown, Tail,
 };
-pub use manager::{Host, Manager, Output, SetOptions, Settings};
+pub use input::{Group, GroupAnswer, Input, Output};
+pub use manager::{Host, Manager, SetOptions, Settings};
 pub use status::{Promise, Question, Serving, Status, View};
 pub use stored::{Lineage, Restart, Stored};

@@ -1,10 +1,10 @@
 //! The state machine of one managed database.
 //!
-//! Each of `database`, `session`, `peers`, `sync` and `tenure` (with `handover` and
+//! Each of `database`, `servers`, `session`, `peers`, `sync` and `tenure` (with `handover` and
 //! `member_change`) owns a part of the state. The rules that combine them are in `lead` for the
-//! primary, in `follow` for a replica, in `stand` for contending, in `links` for promises without
-//! agents, and in `leave` for an agent that exits. `eligibility` has the table of who may stand,
-//! vote and lead. `view` shows the result.
+//! primary, in `follow` for a replica, in `stand` for contending, in `servers` for sessions and
+//! logins, in `links` for promises without agents, and in `leave` for an agent that exits.
+//! `eligibility` has the table of who may stand, vote and lead. `view` shows the result.
 
 mod database;
 mod eligibility;
@@ -16,6 +16,7 @@ mod links;
 mod member_change;
 mod peers;
 mod predecessor;
+mod servers;
 mod session;
 mod stand;
 mod sync;
@@ -24,12 +25,10 @@ mod view;
 
 use std::time::Duration;
 
-use quorate_types::{
-    Assignment, DataId, DataPosition, FencingToken, NodeName, Position, ReplicaReport, ShardId,
-    Time, stable_hash,
-};
+use quorate_types::{DataId, DataPosition, FencingToken, GroupName, NodeName, Time, stable_hash};
 
-use crate::driver::{Observation, Order, Outage};
+use crate::driver::Order;
+use crate::input::{Input, Output};
 use crate::status::{Promise, Question, Serving};
 use crate::stored::{LastSession, Stored};
 use database::Database;
@@ -37,6 +36,7 @@ use eligibility::Purpose;
 use follow::REJOIN_TIMEOUT;
 use peers::{Answer, News, Peers};
 pub use predecessor::Host;
+use servers::Servers;
 use session::Session;
 use sync::SyncState;
 use tenure::{Lead, Tenure};
@@ -51,6 +51,8 @@ const ASK_INTERVAL_MAX: Duration = Duration::from_millis(500);
 pub struct Settings {
     /// This node.
     pub node: NodeName,
+    /// The set's only shard.
+    pub shard: GroupName,
     /// Where other agents reach this one.
     pub port: String,
     /// The length of sessions and promises, and how long a database may be silent.
@@ -63,27 +65,6 @@ pub struct Settings {
     pub interval: Duration,
     /// A random number, for the ids of copies.
     pub seed: u64,
-}
-
-/// What the caller of [`Manager::step`] has to do, in this order.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
-    /// Make this durable before anything else is done or answered.
-    Store(Box<Stored>),
-    /// Give this to the driver, and its result to [`Manager::on_result`], however long it takes.
-    Order(Order),
-    /// Send this to the servers.
-    Report(ReplicaReport),
-    /// Release this tenure, if the session has it. A handover names its last offset.
-    Release(FencingToken, Option<Position>),
-    /// Decline this tenure's handover.
-    Decline(FencingToken),
-    /// Report this tenure's holder as faulty. A majority of such reports revokes the tenure.
-    Suspect(FencingToken),
-    /// Withdraw from the group, which makes the servers ask for a handover.
-    Withdraw,
-    /// Ask each peer, and give the answers to [`Manager::on_answer`].
-    Ask(Question),
 }
 
 /// What the operator has set for the replica set.
@@ -99,9 +80,8 @@ pub struct SetOptions {
 
 /// Manages one database.
 ///
-/// Call the `on_` methods as things happen, and [`step`](Self::step) after each and at
-/// [`wake_at`](Self::wake_at). Keep a session open exactly while
-/// [`wants_session`](Self::wants_session).
+/// Give each [`Input`] to [`on_input`](Self::on_input). Call [`step`](Self::step) after that and at
+/// [`wake_at`](Self::wake_at), and carry out its [`Output`]s before the next input.
 ///
 /// # Invariants
 /// - The fence's deadline never passes both the session's lease and the followers' promises.
@@ -118,13 +98,12 @@ pub struct Manager {
     /// What `stored` was at the last [`Output::Store`].
     durable: Stored,
     database: Database,
+    servers: Servers,
     session: Session,
     peers: Peers,
     tenure: Tenure,
     sync: SyncState,
     options: SetOptions,
-    /// Whether the servers have said that the set does not exist.
-    is_unfounded: bool,
     /// The last tenure under which no order lets the database take writes.
     stopped: FencingToken,
     /// The last tenure that a peer was seen to serve.
@@ -147,9 +126,10 @@ impl Manager {
     #[must_use]
     pub fn new(settings: Settings, stored: Stored, now: Time) -> Self {
         let promised = stored.promise.map(Promise::duration);
-        Self {
+        let mut manager = Self {
             durable: stored.clone(),
             database: Database::new(settings.ttl),
+            servers: Servers::default(),
             session: Session::default(),
             peers: Peers::new(settings.ttl),
             tenure: match stored.led {
@@ -158,7 +138,6 @@ impl Manager {
             },
             sync: SyncState::default(),
             options: SetOptions::default(),
-            is_unfounded: false,
             stopped: FencingToken::ZERO,
             leader_seen: FencingToken::ZERO,
             promised_until: promised.map_or(Time::ZERO, |duration| now + duration),
@@ -169,95 +148,40 @@ impl Manager {
             outputs: Vec::new(),
             settings,
             stored,
+        };
+        // The servers may be away.
+        for (node, url) in &manager.stored.ports.clone() {
+            manager.add_peer(node, Some(url));
         }
+        manager
     }
 
-    /// The servers have sent this node's assignment.
-    pub fn on_assignment(&mut self, now: Time, assignment: Assignment) {
-        if self.stored.shard != Some(assignment.shard.id) {
-            self.stop_leading(now, None);
-            self.stored.join_shard(assignment.shard.id);
-            self.stopped = FencingToken::ZERO;
-            self.peers.clear();
-            self.leader_seen = FencingToken::ZERO;
-            // The name may be left from a deleted set with the same name.
-            self.options.first_primary = None;
-        }
-        if let Some(leader) = &assignment.leader {
-            self.raise_fence(leader.token);
-            if leader.token > self.stored.led {
-                self.rejoins_until = Time::ZERO;
-            }
-        }
-        self.answers_needed = Some(assignment.set.answers_needed());
-        self.session.assign(now, assignment);
-    }
-
-    /// The servers have ended the session. A primary goes on as if it were cut off from them, until
-    /// a poll could succeed.
-    pub fn on_session_lost(&mut self, now: Time) {
-        self.session.lose(now, FencingToken(self.stored.led.0 + 1));
-    }
-
-    /// The servers have answered. Call it every second while they do, and ask them at once when the
-    /// database goes down.
-    pub fn on_contact(&mut self, now: Time) {
-        self.session.note_contact(now);
-    }
-
-    /// The agent has closed the session, or that no longer has a replica.
-    pub fn on_unassigned(&mut self, now: Time) {
-        self.stop_leading(now, None);
-        self.session = Session::default();
-    }
-
-    /// This node's replica has left a replica set.
-    pub fn on_deleted(&mut self, now: Time, shard: ShardId) {
-        if self.stored.shard == Some(shard) {
-            self.on_unassigned(now);
-        }
-    }
-
-    /// The replica set exists, and this is what its operator wants. Read it anew after each
-    /// assignment.
-    pub fn on_settings(&mut self, options: SetOptions) {
-        (self.options, self.is_unfounded) = (options, false);
-    }
-
-    /// The servers know no such replica set.
-    pub fn on_unfounded(&mut self) {
-        self.is_unfounded = true;
-    }
-
-    /// The servers have named a peer's port.
-    pub fn on_peer(&mut self, node: &NodeName, port: &str) {
-        self.stored.ports.insert(node.clone(), port.into());
-    }
-
-    /// Forgets a peer that no longer contends, unless its promises may count. Returns whether it
-    /// did.
-    pub fn forget_peer(&mut self, node: &NodeName) -> bool {
-        let set = self.session.set();
-        let is_gone = set.is_some_and(|set| set.member_on(node).is_none());
-        if is_gone {
-            self.peers.remove(node);
-            self.stored.ports.remove(node);
-            self.stored.witnessed.remove(node);
-        }
-        is_gone
-    }
-
-    /// The driver has finished its order.
+    /// Takes note of an input.
     ///
     /// # Panics
-    /// If there was none.
-    pub fn on_result(&mut self, now: Time, result: Result<Observation, Outage>) {
-        self.database.end_order(now, result, &mut self.stored);
-    }
-
-    /// The database's process uses a processor. Call it several times in a TTL while it is silent.
-    pub fn on_work(&mut self, now: Time) {
-        self.database.note_work(now);
+    /// If it is the result of an order that was not given.
+    pub fn on_input(&mut self, now: Time, input: Input) {
+        match input {
+            Input::Result(result) => self.database.end_order(now, *result, &mut self.stored),
+            Input::Working => self.database.note_work(now),
+            Input::Leave => self.on_leave(now),
+            Input::Question(question) => self.on_question(now, question),
+            Input::Answer(asked_at, status) => self.on_answer(asked_at, *status),
+            Input::Group(answer) => self.on_group_answer(now, answer),
+            Input::Denied => self.on_denied(now),
+            Input::Opened(key) => self.on_opened(key),
+            Input::SessionLost => self.on_session_lost(now),
+            Input::Directive(directive) => self.on_directive(now, directive),
+            Input::Directives(directives) => self.on_directives(now, directives),
+            Input::Poll(tenure, token) => self.on_poll(now, tenure, token),
+            Input::Lease(token, until) => self.session.note_lease(token, until),
+            Input::Handover(token, successor) => self.on_handover(now, token, successor),
+            Input::Continue(token) => self.on_continue(token),
+            Input::Revoked(token) => self.on_revoked(now, token),
+            Input::Ended(token) => self.on_ended(now, token),
+            // Only the lease is over. Promises may keep the primary writable.
+            Input::Expired(token) => self.session.note_lease(token, Time::ZERO),
+        }
     }
 
     /// Decides what to do.
@@ -281,6 +205,12 @@ impl Manager {
         self.report_copy(now);
         self.give_order(now);
         self.ask_peers(now);
+        self.step_session(now);
+        self.read_group_after_change(now);
+        if self.has_left(now) {
+            let closes_session = !self.has_tenure();
+            self.outputs.push(Output::Exit { closes_session });
+        }
         if self.stored != self.durable {
             self.durable = self.stored.clone();
             self.outputs
@@ -306,13 +236,6 @@ impl Manager {
         ];
         let later = times.into_iter().flatten().filter(|at| *at > now);
         later.min().unwrap_or(now + self.settings.interval)
-    }
-
-    /// Whether the node should have a session. Without one it is passed over in elections and
-    /// handovers, and operations count it as down.
-    #[must_use]
-    pub fn wants_session(&self, now: Time) -> bool {
-        !self.session.is_lost() && (self.has_tenure() || self.may(now, Purpose::HoldSession))
     }
 
     fn check_invariants(&self, now: Time) {

@@ -150,6 +150,8 @@ pub struct View {
     pub answers_needed: Option<usize>,
     /// How many members would, if the primary were lost.
     pub answers_available: usize,
+    /// Whether failover is paused.
+    pub is_paused: bool,
 }
 
 /// The problem of a replica that lags, even if its database calls the link up.

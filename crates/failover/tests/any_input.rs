@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_failover::{
-    Host, LinkState, Loaded, Log, Manager, Observation, Order, Outage, Output, Promise, Question,
-    Resync, Role, Serving, SetOptions, Settings, Shutdown, Status, Stored,
+    Group, GroupAnswer, Host, Input, LinkState, Loaded, Log, Manager, Observation, Order, Outage,
+    Output, Promise, Question, Resync, Role, Serving, SetOptions, Settings, Shutdown, Status,
+    Stored,
 };
 use quorate_types::{
-    Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaReport,
-    ReplicaRole, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId, ShardKey,
-    ShardLeader, Slots, TenureId, TenureNumber, Time,
+    Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaDirective,
+    ReplicaReport, ReplicaRole, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId,
+    ShardKey, ShardLeader, Slots, TenureId, TenureNumber, Time,
 };
 
 const SEEDS: u64 = 300;
@@ -34,6 +35,7 @@ struct World {
     has_history: bool,
     role: Role,
     order: Option<Order>,
+    options: SetOptions,
     stored: Stored,
 }
 
@@ -83,7 +85,7 @@ impl World {
         ReplicaSet::new((0..count).map(member).collect(), self.rng.u32(..3))
     }
 
-    fn assignment(&mut self, own: DataId) -> Assignment {
+    fn assignment(&mut self, own: DataId) -> Input {
         let shard = ShardKey {
             name: group(),
             id: ShardId(self.shard),
@@ -99,7 +101,7 @@ impl World {
         if self.rng.bool() {
             assignment.role = ReplicaRole::Loading;
         }
-        assignment
+        Input::Directive(ReplicaDirective::Host(Box::new(assignment)))
     }
 
     fn role_after(&mut self, order: &Order) -> Role {
@@ -219,6 +221,7 @@ impl World {
     fn start(&mut self) -> Manager {
         let settings = Settings {
             node: node(0),
+            shard: group(),
             port: "0".into(),
             ttl: TTL,
             busy_timeout: 3 * TTL,
@@ -233,72 +236,97 @@ impl World {
         Manager::new(settings, self.stored.clone(), self.now)
     }
 
-    fn give_input(&mut self, manager: &mut Manager) {
-        let (now, token) = (self.now, self.token());
-        let own = manager.view(now).own;
-        let data = own.data.unwrap_or(DataId(1));
-        match self.rng.u8(..100) {
-            0..30 => {
-                if let Some(order) = self.order.take() {
-                    manager.on_result(now, self.result(&order));
-                }
-            }
-            30..60 => manager.on_answer(now - TTL / self.rng.u32(1..100), self.peer(own)),
-            60..66 => drop(manager.on_question(
-                now,
-                Question {
-                    token,
-                    has_news: self.rarely(),
-                },
-            )),
-            66..72 => manager.on_contact(now),
-            72..78 => manager.on_lease(token, now + TTL / self.rng.u32(1..4)),
-            78..80 => manager.on_assignment(now, self.assignment(data)),
-            80 => manager.on_handover(now, token, self.rng.bool().then(|| node(1))),
-            81 => manager.on_settings(SetOptions {
-                first_primary: Some(node(self.rng.u64(..2))),
-                winner: self.rarely().then(|| node(self.rng.u64(..2))),
-                is_paused: self.rarely(),
-            }),
-            82 => {
-                (self.token, self.leader) = (self.token + 1, self.rng.u64(..2));
-                if self.rng.bool() {
-                    let tenure = TenureId {
-                        group: group(),
-                        incarnation: Revision(1),
-                        number: TenureNumber(self.token),
-                    };
-                    manager.on_poll(now, tenure, self.token());
-                } else {
-                    manager.on_assignment(now, self.assignment(data));
-                }
-            }
-            _ if self.rarely() => self.disturb(manager, token),
-            _ => {}
+    fn tenure(&self) -> TenureId {
+        TenureId {
+            group: group(),
+            incarnation: Revision(1),
+            number: TenureNumber(self.token),
         }
     }
 
-    fn disturb(&mut self, manager: &mut Manager, token: FencingToken) {
-        let now = self.now;
-        match self.rng.u8(..15) {
-            0 => manager.on_session_lost(now),
-            1 => manager.on_unassigned(now),
-            2 => manager.on_deleted(now, ShardId(self.near(self.shard))),
-            3 => manager.on_unfounded(),
-            4 => manager.on_peer(&node(1), "1"),
-            5 => drop(manager.forget_peer(&node(3))),
-            6 => manager.on_continue(token),
-            7 => manager.on_revoked(now, token),
-            8 => manager.on_ended(now, token),
-            9 => manager.on_leave(now),
-            10 => self.shard += 1,
-            11 => self.now = now + TTL * self.rng.u32(1..12),
-            12 => manager.on_work(now),
-            13 => manager.on_opened(SessionKey {
+    fn found(&mut self) -> Input {
+        let count = self.near(3);
+        let contender = |number| (node(number), vec![String::new(), self.near(0).to_string()]);
+        Input::Group(GroupAnswer::Found(Box::new(Group {
+            contenders: (0..=count).map(contender).collect(),
+            tenure: Some((self.tenure(), self.token())),
+            options: self.options.clone(),
+        })))
+    }
+
+    fn next_input(&mut self, manager: &mut Manager) -> Option<Input> {
+        let (now, token) = (self.now, self.token());
+        let own = manager.view(now).own;
+        let data = own.data.unwrap_or(DataId(1));
+        Some(match self.rng.u8(..100) {
+            0..30 => {
+                let order = self.order.take()?;
+                Input::Result(Box::new(self.result(&order)))
+            }
+            30..60 => Input::Answer(now - TTL / self.rng.u32(1..100), Box::new(self.peer(own))),
+            60..66 => Input::Question(Question {
+                token,
+                has_news: self.rarely(),
+            }),
+            66..72 => self.found(),
+            72..78 => Input::Lease(token, now + TTL / self.rng.u32(1..4)),
+            78..80 => self.assignment(data),
+            80 => Input::Handover(token, self.rng.bool().then(|| node(1))),
+            81 => {
+                self.options = SetOptions {
+                    first_primary: Some(node(self.rng.u64(..2))),
+                    winner: self.rarely().then(|| node(self.rng.u64(..2))),
+                    is_paused: self.rarely(),
+                };
+                self.found()
+            }
+            82 => {
+                (self.token, self.leader) = (self.token + 1, self.rng.u64(..2));
+                if self.rng.bool() {
+                    Input::Poll(self.tenure(), self.token())
+                } else {
+                    self.assignment(data)
+                }
+            }
+            _ if self.rarely() => return self.disturb(manager, token),
+            _ => return None,
+        })
+    }
+
+    fn disturb(&mut self, manager: &mut Manager, token: FencingToken) -> Option<Input> {
+        match self.rng.u8(..17) {
+            0 => self.shard += 1,
+            1 => self.now = self.now + TTL * self.rng.u32(1..12),
+            2 => *manager = self.start(),
+            other => return Some(self.rare_input(other, token)),
+        }
+        None
+    }
+
+    fn rare_input(&mut self, choice: u8, token: FencingToken) -> Input {
+        match choice {
+            3 => Input::SessionLost,
+            4 => Input::Directives(Vec::new()),
+            5 => Input::Directive(ReplicaDirective::Delete(ShardKey {
+                name: group(),
+                id: ShardId(self.near(self.shard)),
+            })),
+            6 => Input::Group(GroupAnswer::Missing),
+            7 => Input::Group(GroupAnswer::Denied),
+            8 => Input::Group(GroupAnswer::LoginFailed {
+                confirmed_until: self.now + TTL * self.rng.u32(..2),
+            }),
+            9 => Input::Denied,
+            10 => Input::Continue(token),
+            11 => Input::Revoked(token),
+            12 => Input::Ended(token),
+            13 => Input::Expired(token),
+            14 => Input::Leave,
+            15 => Input::Working,
+            _ => Input::Opened(SessionKey {
                 id: SessionId(1),
                 created: Revision(1),
             }),
-            _ => *manager = self.start(),
         }
     }
 }
@@ -318,13 +346,16 @@ fn run(seed: u64, reached: &mut BTreeSet<&str>) {
         has_history: rng.bool(),
         role: Role::Parked,
         order: None,
+        options: SetOptions::default(),
         stored: Stored::default(),
         rng,
     };
     let (mut manager, pause_ms_max) = (world.start(), 2 << world.rng.u32(..8));
     for _ in 0..STEPS {
         world.now = world.now + Duration::from_millis(world.rng.u64(..pause_ms_max));
-        world.give_input(&mut manager);
+        if let Some(input) = world.next_input(&mut manager) {
+            manager.on_input(world.now, input);
+        }
         if world.rarely() {
             continue;
         }
@@ -334,6 +365,10 @@ fn run(seed: u64, reached: &mut BTreeSet<&str>) {
                 Output::Report(ReplicaReport::Answer { .. }) => Some("answer"),
                 Output::Report(ReplicaReport::Confirm { .. }) => Some("confirm"),
                 Output::Release(_, Some(_)) => Some("hand over"),
+                Output::CloseSession => Some("close"),
+                Output::Exit { .. } => Some("exit"),
+                Output::HangUp(_) => Some("hang up"),
+                Output::Suspect(_) => Some("suspect"),
                 _ => None,
             });
             match output {
@@ -350,5 +385,18 @@ fn run(seed: u64, reached: &mut BTreeSet<&str>) {
 fn no_input_breaks_an_invariant() {
     let mut reached = BTreeSet::new();
     (0..SEEDS).for_each(|seed| run(seed, &mut reached));
-    assert_eq!(reached, ["answer", "confirm", "hand over", "save"].into());
+    assert_eq!(
+        reached,
+        [
+            "answer",
+            "close",
+            "confirm",
+            "exit",
+            "hand over",
+            "hang up",
+            "save",
+            "suspect"
+        ]
+        .into()
+    );
 }

@@ -4,6 +4,7 @@
 //! It runs the shipping `Manager` against a `Cluster`, around a model of Redis with the fence. The
 //! checks read only that model.
 
+mod access;
 mod agent;
 mod faults;
 mod merges;
@@ -17,6 +18,7 @@ use fastrand::Rng;
 use quorate_failover::{Question, Status, Stored};
 use quorate_types::{NodeName, Time};
 
+use self::access::Access;
 use self::agent::Agent;
 use self::faults::Sequel;
 use self::redis::{Mode, Redis};
@@ -34,7 +36,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 27] = [
+pub const EXPECTED: [&str; 28] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -47,6 +49,7 @@ pub const EXPECTED: [&str; 27] = [
     "writes without any agent",
     "agents stopped for long",
     "primaries deposed",
+    "primaries stopped by a denial",
     "promotions",
     "partial syncs",
     "full syncs",
@@ -134,6 +137,8 @@ struct World {
     cluster: Cluster<Client>,
     /// Until when the servers were last ordered to have no quorum.
     away_until_ms: u64,
+    /// What the agents' user may do, and until when.
+    restriction: (Access, u64),
     /// When each arrives, from where, and where.
     messages: Vec<(u64, usize, usize, Message)>,
     /// Until when each link is cut.
@@ -183,6 +188,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
             traces,
         }),
         away_until_ms: 0,
+        restriction: (Access::Granted, 0),
         messages: Vec::new(),
         cuts: BTreeMap::new(),
         confirmed: BTreeSet::new(),
@@ -203,26 +209,14 @@ impl World {
     fn play(&mut self) -> Verdict {
         self.found_set()?;
         while self.now_ms < FAULTY_MS.end + CALM_MS {
-            self.now_ms += TICK_MS;
-            while let Some(notice) = self.cluster.next(self.now_ms, &mut self.counts)? {
-                self.on_notice(notice);
-            }
-            self.inflict_faults();
-            self.deliver_messages();
-            for at in 0..HOSTS {
-                self.tick_redis(at);
-                let was_parked = self.hosts[at].redis.mode == Mode::Parked;
-                self.tick_agent(at);
-                if let (true, Mode::Replica { of, .. }) = (was_parked, self.hosts[at].redis.mode) {
-                    self.check_saved(at, of)?;
-                }
-                self.check_primaries()?;
-            }
-            self.write()?;
-            self.tick_merges();
+            self.tick()?;
             if self.now_ms > FAULTY_MS.end + 4 * TTL_MS && self.is_whole() && self.merges_are_done()
             {
-                return self.check_merges();
+                self.check_merges()?;
+                return match self.random.u8(..3) {
+                    0 => self.check_denials(),
+                    _ => Ok(()),
+                };
             }
         }
         // A second copy can lose its vote while the first is being repaired:
@@ -241,6 +235,36 @@ impl World {
             "sets_recover",
             "the set is not whole long after the last fault",
         )
+    }
+
+    fn tick(&mut self) -> Verdict {
+        self.now_ms += TICK_MS;
+        while let Some(notice) = self.cluster.next(self.now_ms, &mut self.counts)? {
+            self.on_notice(notice);
+        }
+        self.inflict_faults();
+        self.deliver_messages();
+        for at in 0..HOSTS {
+            self.tick_redis(at);
+            let was_parked = self.hosts[at].redis.mode == Mode::Parked;
+            self.tick_agent(at);
+            if let (true, Mode::Replica { of, .. }) = (was_parked, self.hosts[at].redis.mode) {
+                self.check_saved(at, of)?;
+            }
+            self.check_primaries()?;
+        }
+        self.write()?;
+        self.tick_merges();
+        Ok(())
+    }
+
+    /// Returns whether the condition has held for the whole duration.
+    fn run_while(&mut self, duration_ms: u64, holds: fn(&Self) -> bool) -> Result<bool, Violation> {
+        let until_ms = self.now_ms + duration_ms;
+        while self.now_ms < until_ms && holds(self) {
+            self.tick()?;
+        }
+        Ok(holds(self))
     }
 
     fn writable(&self) -> impl Iterator<Item = usize> {

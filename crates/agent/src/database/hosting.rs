@@ -5,23 +5,25 @@ use std::time::Duration;
 
 use quorate_client::api::GroupDetail;
 use quorate_client::{
-    ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
-    SessionKey, SessionOptions, boot_time,
+    ApiErrorKind, Client, Error, ErrorKind, GroupName, NodeName, ReplicaReport, Session,
+    SessionEvent, SessionKey, SessionOptions, Time, boot_time,
 };
+use quorate_failover::{Group, GroupAnswer, SetOptions};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, WINNER_LABEL, setting};
 use crate::log::{log, with_cause};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const GROUP_INTERVAL: Duration = Duration::from_secs(1);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) enum Input {
+pub(super) enum Event {
     Opened(Session),
-    Event(SessionEvent),
-    /// The agent's user may not host the set. Another role may still let it read the group.
+    Session(SessionEvent),
+    /// The agent's user may not host the set.
     Denied,
 }
 
@@ -29,7 +31,7 @@ pub(super) enum Input {
 /// failed has not stopped its database. Call [`close`](Self::close).
 pub(super) struct Hosting {
     /// Ends with the session.
-    pub(super) inputs: mpsc::UnboundedReceiver<Input>,
+    pub(super) events: mpsc::UnboundedReceiver<Event>,
     pub(super) reports: mpsc::UnboundedSender<ReplicaReport>,
     close: oneshot::Sender<()>,
     task: JoinHandle<()>,
@@ -43,7 +45,7 @@ impl Hosting {
         set: GroupName,
         abandoned: Option<SessionKey>,
     ) -> Self {
-        let (to_runner, inputs) = mpsc::unbounded_channel();
+        let (to_runner, events) = mpsc::unbounded_channel();
         let (reports, to_send) = mpsc::unbounded_channel();
         let (close, closed) = oneshot::channel();
         let task = tokio::spawn(async move {
@@ -63,7 +65,7 @@ impl Hosting {
             }
         });
         Self {
-            inputs,
+            events,
             reports,
             close,
             task,
@@ -103,15 +105,15 @@ async fn host(
     set: &GroupName,
     opened: &mut Option<Session>,
     mut to_send: mpsc::UnboundedReceiver<ReplicaReport>,
-    to_runner: mpsc::UnboundedSender<Input>,
+    to_runner: mpsc::UnboundedSender<Event>,
 ) {
     let mut warned = None;
     let note_denial = |error: &Error| {
         if error.api_kind() == Some(ApiErrorKind::PermissionDenied) {
-            let _ = to_runner.send(Input::Denied);
+            let _ = to_runner.send(Event::Denied);
         }
     };
-    let (session, mut events) = loop {
+    let (session, mut stream) = loop {
         match client
             .open_session(options.clone())
             .await
@@ -123,10 +125,10 @@ async fn host(
         sleep(RETRY_INTERVAL).await;
     };
     *opened = Some(session.clone());
-    let _ = to_runner.send(Input::Opened(session.clone()));
+    let _ = to_runner.send(Event::Opened(session.clone()));
     let forward = async {
-        while let Some(event) = events.next().await {
-            let _ = to_runner.send(Input::Event(event));
+        while let Some(event) = stream.next().await {
+            let _ = to_runner.send(Event::Session(event));
         }
     };
     let report = async {
@@ -172,14 +174,21 @@ async fn host(
     }
 }
 
-/// What the servers say about the group.
-pub(super) enum GroupAnswer {
-    Found(Box<GroupDetail>),
-    Missing,
-    /// The agent's user has no role for it.
-    Denied,
-    /// The agent cannot log in: its password was changed, or its user removed.
-    LoginFailed,
+fn group_of(detail: GroupDetail) -> Group {
+    let (spec, state) = (&detail.group.spec, &detail.group.state);
+    let node_in = |label| NodeName::new(setting(spec, label)?).ok();
+    let contenders = detail.contenders.into_iter();
+    Group {
+        options: SetOptions {
+            first_primary: node_in(FIRST_PRIMARY_LABEL),
+            winner: node_in(WINNER_LABEL),
+            is_paused: setting(spec, PAUSED_LABEL).is_some(),
+        },
+        tenure: Some((state.tenure_id(), state.token)),
+        contenders: contenders
+            .map(|contender| (contender.node, contender.spec.configuration.endpoints))
+            .collect(),
+    }
 }
 
 /// Asks for the group every second, and when `changed` is notified.
@@ -194,7 +203,7 @@ pub(super) async fn read_group(
         let answer = match client.get_group(&shard).await {
             Ok(group) => {
                 warned = None;
-                Some(GroupAnswer::Found(Box::new(group)))
+                Some(GroupAnswer::Found(Box::new(group_of(group))))
             }
             Err(error) if error.api_kind() == Some(ApiErrorKind::UnknownGroup) => {
                 Some(GroupAnswer::Missing)
@@ -205,7 +214,9 @@ pub(super) async fn read_group(
                     Some(ApiErrorKind::PermissionDenied) => Some(GroupAnswer::Denied),
                     // As in etcd, a refused login is an invalid argument.
                     Some(ApiErrorKind::Invalid | ApiErrorKind::Unauthenticated) => {
-                        Some(GroupAnswer::LoginFailed)
+                        // The runner has the session, and fills this in.
+                        let confirmed_until = Time::ZERO;
+                        Some(GroupAnswer::LoginFailed { confirmed_until })
                     }
                     _ => None,
                 }

@@ -1,4 +1,6 @@
-//! Feeds one database's [`Manager`], and carries out what it decides.
+//! Feeds one database's [`Manager`], and carries out its outputs.
+//!
+//! Deliberately absent: rules. They belong in the manager, where the simulator runs them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,15 +8,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::api::GroupDetail;
 use quorate_client::{
-    Cause, Client, FencingToken, GroupName, Leadership, LostCause, NodeName, NodeSpec,
-    ReplicaDirective, ReplicaReport, Session, SessionEvent, SessionOptions, TenureId, Time,
-    boot_time,
+    Cause, Client, FencingToken, GroupName, Leadership, LostCause, NodeName, NodeSpec, Position,
+    Session, SessionEvent, SessionKey, SessionOptions, TenureId, Time, boot_time,
 };
 use quorate_failover::{
-    Manager, Observation, Order, Outage, Output, Question, Role, SetOptions, Settings, Status,
-    Stored,
+    GroupAnswer, Input, Manager, Observation, Order, Outage, Output, Question, Role, Settings,
+    Status, Stored,
 };
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
@@ -22,13 +22,11 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::divergence::Saver;
 use super::driver::Driver;
 use super::host::this_host;
-use super::hosting::{GroupAnswer, Hosting, Input, read_group};
+use super::hosting::{Event, Hosting, read_group};
 use super::peers::{Asked, Peer};
 use super::redis::{checkup, process};
 use super::state_file::StateFile;
-use super::{
-    FIRST_PRIMARY_LABEL, Handle, PAUSED_LABEL, Published, WINNER_LABEL, setting, shard_of,
-};
+use super::{Handle, Published, shard_of};
 use crate::config::Config;
 use crate::log::log;
 use crate::resp::Login;
@@ -57,33 +55,29 @@ struct Peers {
     tasks: BTreeMap<NodeName, (String, AbortHandle)>,
     asked: watch::Sender<Asked>,
     answers: mpsc::UnboundedSender<(Time, Status)>,
+    /// Who waits for the answer to the last question.
+    asker: Option<oneshot::Sender<Status>>,
 }
 
-/// The servers' side.
-struct Backbone {
+/// The session, and the reader of the group.
+struct Servers {
     client: Client,
     options: SessionOptions,
     hosting: Option<Hosting>,
     session: Option<Session>,
     /// The session's last tenure as the leader.
     leadership: Option<Leadership>,
-    /// The group's tenure at the last read, with its token.
-    tenure: Option<(TenureId, FencingToken)>,
-    has_group: bool,
-    is_paused: bool,
-    refuses_login: bool,
     group_changed: Arc<Notify>,
 }
 
 pub(crate) struct Runner {
     handle: Handle,
-    node: NodeName,
     manager: Manager,
     state: Arc<StateFile>,
     orders: mpsc::UnboundedSender<Order>,
     inputs: Inputs,
     peers: Peers,
-    backbone: Backbone,
+    servers: Servers,
     published: watch::Sender<Published>,
     tasks: JoinSet<()>,
 }
@@ -133,8 +127,10 @@ impl Runner {
         } else {
             ttl / 4
         };
+        let shard = shard_of(&set).expect(CHECKED);
         let settings = Settings {
             node: node.clone(),
+            shard: shard.clone(),
             port: port.url(),
             ttl,
             busy_timeout: database.busy_timeout(),
@@ -142,20 +138,18 @@ impl Runner {
             interval,
             seed: quorate_client::replica::new_data_id().0,
         };
-        let ports = stored.ports.clone();
         let manager = Manager::new(settings, stored, boot_time());
         let published = watch::Sender::new(Published {
             view: manager.view(boot_time()),
             ports: Vec::new(),
             confirmed_until: Time::ZERO,
-            is_paused: false,
         });
         let (orders, to_drive) = mpsc::unbounded_channel();
         let (result, results) = mpsc::unbounded_channel();
         let (answer, answers) = mpsc::unbounded_channel();
         let (question, questions) = mpsc::channel(16);
         let (group, groups) = mpsc::unbounded_channel();
-        let (shard, group_changed) = (shard_of(&set).expect(CHECKED), Arc::default());
+        let group_changed = Arc::default();
         let mut tasks = JoinSet::new();
         let tails = directory.join("tails").join(file_name(&own.node));
         let saver = Saver::start(
@@ -191,15 +185,14 @@ impl Runner {
         ));
         tasks.spawn(read_group(
             client.clone(),
-            shard.clone(),
+            shard,
             Arc::clone(&group_changed),
             group,
         ));
-        let mut spec = NodeSpec::new(node.clone());
+        let mut spec = NodeSpec::new(node);
         spec.labels = own.labels;
-        let mut runner = Self {
+        Ok(Self {
             handle,
-            node,
             manager,
             state: Arc::new(state),
             orders,
@@ -216,8 +209,9 @@ impl Runner {
                 tasks: BTreeMap::new(),
                 asked: watch::Sender::default(),
                 answers: answer,
+                asker: None,
             },
-            backbone: Backbone {
+            servers: Servers {
                 client: client.clone(),
                 options: SessionOptions {
                     ttl,
@@ -226,19 +220,11 @@ impl Runner {
                 hosting: None,
                 session: None,
                 leadership: None,
-                tenure: None,
-                has_group: false,
-                is_paused: false,
-                refuses_login: false,
                 group_changed,
             },
             published,
             tasks,
-        };
-        for (node, url) in &ports {
-            runner.add_peer(node, Some(url));
-        }
-        Ok(runner)
+        })
     }
 
     pub(crate) fn handle(&self) -> Handle {
@@ -248,294 +234,119 @@ impl Runner {
     /// Manages the database until `stop` is ready, and a primary has handed over.
     pub(crate) async fn run(mut self, stop: impl Future<Output = ()>) -> Result<(), AgentError> {
         let (mut stop, mut is_stopping) = (pin!(stop), false);
-        self.step().await?;
-        while !self.manager.has_left(boot_time()) {
-            let wait = self.manager.wake_at(boot_time()).since(boot_time());
-            let (hosting, mut reply) = (self.backbone.hosting.as_mut(), None);
-            tokio::select! {
-                Some(result) = self.inputs.results.recv() => self.manager.on_result(boot_time(), result),
-                Some((at, status)) = self.inputs.answers.recv() => self.manager.on_answer(at, status),
-                Some((question, to)) = self.inputs.questions.recv() => {
-                    reply = Some((to, self.manager.on_question(boot_time(), question)));
-                }
-                Some(answer) = self.inputs.groups.recv() => self.on_answer(answer),
-                Some(input) = async { Some(hosting?.inputs.recv().await) } => self.on_session(input),
-                Some(ended) = self.tasks.join_next() => {
-                    assert!(!ended.is_err_and(|it| it.is_panic()), "a task of the database has panicked");
-                }
+        let closes_session = loop {
+            if let Some(closes_session) = self.step().await? {
+                break closes_session;
+            }
+            let input = tokio::select! {
+                input = self.next_input() => input,
                 () = &mut stop, if !is_stopping => {
                     is_stopping = true;
-                    self.manager.on_leave(boot_time());
+                    Some(Input::Leave)
                 }
-                () = tokio::time::sleep(wait) => {}
+            };
+            if let Some(input) = input {
+                self.manager.on_input(boot_time(), input);
             }
-            self.step().await?;
-            if let Some((to, mut status)) = reply {
-                status.warning = self.warning();
-                // The asker may be gone.
-                let _ = to.send(status);
-            }
-        }
-        // A primary that goes on keeps its session until that expires.
-        if let Some(hosting) = self
-            .backbone
-            .hosting
-            .take()
-            .filter(|_| !self.manager.has_tenure())
-        {
+        };
+        if let Some(hosting) = self.servers.hosting.take().filter(|_| closes_session) {
             drop(hosting.close().await);
         }
-        std::mem::forget(self.backbone.session);
+        // Dropping it would close it.
+        std::mem::forget(self.servers.session);
         Ok(())
     }
 
-    fn withdraw(&mut self) {
-        if let Some(session) = self.backbone.session.clone() {
-            let shard = self.handle.shard.clone();
-            self.tasks
-                .spawn(async move { drop(session.withdraw([shard]).await) });
-        }
-    }
-
-    fn suspect(&mut self, token: FencingToken) {
-        let tenure = (self.backbone.tenure.clone()).filter(|tenure| tenure.1 == token);
-        if let Some((session, (tenure, _))) = self.backbone.session.clone().zip(tenure) {
-            let reason = "its agent does not answer this replica's agent";
-            self.tasks
-                .spawn(async move { drop(session.report_faulty(&tenure, reason).await) });
-        }
-    }
-
-    fn warning(&self) -> Option<String> {
-        let own =
-            "the servers refuse the agent's login; correct `login.password`, and reload the agent";
-        let database = self.inputs.redis_warning.borrow().clone();
-        database.or_else(|| self.backbone.refuses_login.then(|| own.into()))
-    }
-
-    fn look_at_process(&mut self, now: Time) {
-        let (pid, looked_at) = &mut self.inputs.process;
-        let is_late = now >= self.published.borrow().view.checked_at + 2 * REDIS_INTERVAL;
-        if is_late && now >= *looked_at + REDIS_INTERVAL {
-            *looked_at = now;
-            if pid.borrow().is_some_and(process::is_working) {
-                self.manager.on_work(now);
+    /// `None` if the manager only has to step. Cancelling it loses nothing.
+    async fn next_input(&mut self) -> Option<Input> {
+        let wait = self.manager.wake_at(boot_time()).since(boot_time());
+        let (inputs, hosting) = (&mut self.inputs, self.servers.hosting.as_mut());
+        tokio::select! {
+            Some(result) = inputs.results.recv() => Some(Input::Result(Box::new(result))),
+            Some((at, status)) = inputs.answers.recv() => Some(Input::Answer(at, Box::new(status))),
+            Some((question, asker)) = inputs.questions.recv() => {
+                self.peers.asker = Some(asker);
+                Some(Input::Question(question))
             }
-        }
-    }
-
-    fn on_answer(&mut self, answer: GroupAnswer) {
-        self.backbone.refuses_login = matches!(answer, GroupAnswer::LoginFailed);
-        match answer {
-            GroupAnswer::Found(group) => self.on_group(*group),
-            GroupAnswer::Missing => {
-                self.backbone.has_group = false;
-                self.manager.on_unfounded();
-            }
-            // A new password ends no session, so the tenure lasts as long as that does.
-            GroupAnswer::LoginFailed if boot_time() < self.confirmed_until() => {}
-            GroupAnswer::Denied | GroupAnswer::LoginFailed => self.on_denied(),
-        }
-    }
-
-    /// Stops the primary. Otherwise its replicas' promises could keep it writable without a role.
-    fn on_denied(&mut self) {
-        if let Some(serving) = self.manager.view(boot_time()).own.serving {
-            self.manager.on_ended(boot_time(), serving.token);
-        }
-    }
-
-    fn on_group(&mut self, detail: GroupDetail) {
-        let (group, contenders) = (detail.group, detail.contenders);
-        self.backbone.has_group = true;
-        self.backbone.tenure = Some((group.state.tenure_id(), group.state.token));
-        self.manager.on_contact(boot_time());
-        let node_in = |label| NodeName::new(setting(&group.spec, label)?).ok();
-        self.backbone.is_paused = setting(&group.spec, PAUSED_LABEL).is_some();
-        self.manager.on_settings(SetOptions {
-            first_primary: node_in(FIRST_PRIMARY_LABEL),
-            winner: node_in(WINNER_LABEL),
-            is_paused: self.backbone.is_paused,
-        });
-        self.peers.tasks.retain(|node, (_, task)| {
-            let is_gone =
-                contenders.iter().all(|it| it.node != *node) && self.manager.forget_peer(node);
-            is_gone.then(|| task.abort()).is_none()
-        });
-        for contender in &contenders {
-            self.add_peer(
-                &contender.node,
-                contender.spec.configuration.endpoints.get(1),
-            );
-        }
-    }
-
-    fn add_peer(&mut self, node: &NodeName, url: Option<&String>) {
-        let Some(url) = url.filter(|_| *node != self.node) else {
-            return;
-        };
-        self.manager.on_peer(node, url);
-        if (self.peers.tasks.get(node)).is_some_and(|(known, _)| known == url) {
-            return;
-        }
-        let peer = Peer {
-            node: node.clone(),
-            url: url.clone(),
-            set: self.handle.set.clone(),
-            login: self.peers.login.clone(),
-            ttl: self.handle.ttl,
-        };
-        let asking = peer.keep_asking(self.peers.asked.subscribe(), self.peers.answers.clone());
-        let entry = (url.clone(), self.tasks.spawn(asking));
-        if let Some((_, old)) = self.peers.tasks.insert(node.clone(), entry) {
-            old.abort();
-        }
-    }
-
-    fn end_session(&mut self) {
-        (self.backbone.session, self.backbone.leadership) = (None, None);
-        drop(self.backbone.hosting.take().map(Hosting::close));
-    }
-
-    fn on_session(&mut self, input: Option<Input>) {
-        match input {
-            Some(Input::Opened(session)) => {
-                self.manager.on_opened(session.key());
-                self.backbone.session = Some(session);
-            }
-            Some(Input::Event(event)) => self.on_event(event),
-            Some(Input::Denied) => self.on_denied(),
-            None => {
-                log(&format!("{}: the session was lost", self.handle.set));
-                self.manager.on_session_lost(boot_time());
-                self.end_session();
-            }
-        }
-    }
-
-    fn on_event(&mut self, event: SessionEvent) {
-        let (now, shard) = (boot_time(), &self.handle.shard);
-        match event {
-            SessionEvent::Replica { directive } => self.on_directive(directive),
-            SessionEvent::ReplicaStanding { directives } => {
-                if !directives
-                    .iter()
-                    .any(|it| matches!(it, ReplicaDirective::Host(_)))
-                {
-                    self.manager.on_unassigned(now);
+            Some(mut answer) = inputs.groups.recv() => {
+                if let GroupAnswer::LoginFailed { confirmed_until } = &mut answer {
+                    *confirmed_until = self.servers.confirmed_until();
                 }
-                directives.into_iter().for_each(|it| self.on_directive(it));
+                Some(Input::Group(answer))
             }
-            SessionEvent::Poll { leadership, .. } if leadership.group() == shard => {
-                self.manager
-                    .on_poll(now, leadership.tenure().clone(), leadership.fencing_token());
-            }
-            // The poll has shown that this copy lacks nothing.
-            SessionEvent::Elected { leadership, .. } => {
-                drop(leadership.ready(quorate_client::Position(0)));
-            }
-            SessionEvent::Active { leadership, .. } => self.backbone.leadership = Some(leadership),
-            SessionEvent::HandoverRequested {
-                leadership,
-                successor,
-                ..
-            } => {
-                self.manager
-                    .on_handover(now, leadership.fencing_token(), successor);
-                self.backbone.leadership = Some(leadership);
-            }
-            SessionEvent::Continue { leadership } => {
-                self.manager.on_continue(leadership.fencing_token());
-            }
-            SessionEvent::Revoked { leadership } => {
-                self.manager.on_revoked(now, leadership.fencing_token());
-                self.backbone.leadership = Some(leadership);
-            }
-            // The session's end follows.
-            SessionEvent::Lost {
-                cause: LostCause::SessionGone | LostCause::Ended(Cause::Expired),
-                ..
-            } => {}
-            SessionEvent::Lost { tenure, .. } => {
-                if let Some(lost) = self
-                    .backbone
-                    .leadership
-                    .take_if(|it| *it.tenure() == tenure)
-                {
-                    self.manager.on_ended(now, lost.fencing_token());
+            Some(event) = async { Some(hosting?.events.recv().await) } => {
+                if event.is_none() {
+                    log(&format!("{}: the session was lost", self.handle.set));
                 }
+                self.servers.input_of(event)
             }
-            _ => {}
+            Some(ended) = self.tasks.join_next() => {
+                let has_panicked = ended.is_err_and(|error| error.is_panic());
+                assert!(!has_panicked, "a task of the database has panicked");
+                None
+            }
+            () = tokio::time::sleep(wait) => None,
         }
     }
 
-    fn on_directive(&mut self, directive: ReplicaDirective) {
-        match directive {
-            ReplicaDirective::Host(assignment) if assignment.shard.name == self.handle.shard => {
-                if let Some(leader) = &assignment.leader {
-                    self.add_peer(&leader.node, leader.endpoints.get(1));
-                }
-                self.manager.on_assignment(boot_time(), *assignment);
-                self.backbone.group_changed.notify_one();
-            }
-            // The data stays: only an operator deletes a database.
-            ReplicaDirective::Delete(shard) => {
-                if shard.name == self.handle.shard {
-                    self.manager.on_deleted(boot_time(), shard.id);
-                }
-                self.report(ReplicaReport::Deleted { shard });
-            }
-            _ => {}
-        }
-    }
-
-    fn report(&self, report: ReplicaReport) {
-        if let Some(hosting) = &self.backbone.hosting {
-            // The session may be over.
-            let _ = hosting.reports.send(report);
-        }
-    }
-
-    fn leadership(&self, token: FencingToken) -> Option<&Leadership> {
-        let leadership = self.backbone.leadership.as_ref();
-        leadership.filter(|it| it.fencing_token() == token)
-    }
-
-    async fn step(&mut self) -> Result<(), AgentError> {
-        if let Some(leadership) = &self.backbone.leadership {
+    /// Once the agent may exit, returns whether to close the session.
+    async fn step(&mut self) -> Result<Option<bool>, AgentError> {
+        let (now, mut exit) = (boot_time(), None);
+        if let Some(leadership) = &self.servers.leadership {
             let until = leadership.valid_until().unwrap_or_default();
-            self.manager.on_lease(leadership.fencing_token(), until);
+            (self.manager).on_input(now, Input::Lease(leadership.fencing_token(), until));
         }
-        self.look_at_process(boot_time());
+        if self.is_process_working(now) {
+            self.manager.on_input(now, Input::Working);
+        }
         for output in self.manager.step(boot_time()) {
+            let servers = &mut self.servers;
             match output {
                 Output::Store(stored) => self.store(*stored).await?,
                 Output::Order(order) => drop(self.orders.send(order)),
-                Output::Report(report) => self.report(report),
-                Output::Release(token, at) => drop(self.leadership(token).map(|it| it.release(at))),
-                Output::Decline(token) => drop(self.leadership(token).map(Leadership::decline)),
-                Output::Suspect(token) => self.suspect(token),
-                Output::Withdraw => self.withdraw(),
+                Output::Exit { closes_session } => exit = Some(closes_session),
+                Output::Dial(node, url) => self.dial(node, url),
+                Output::HangUp(node) => self.hang_up(&node),
                 Output::Ask(question) => self.peers.asked.send_modify(|(last, news)| {
                     (*last, *news) = (question, *news + u64::from(question.has_news));
                 }),
+                Output::Answer(mut status) => {
+                    self.add_warning(&mut status);
+                    if let Some(asker) = self.peers.asker.take() {
+                        // It may be gone.
+                        let _ = asker.send(*status);
+                    }
+                }
+                Output::ReadGroup => servers.group_changed.notify_one(),
+                Output::OpenSession { abandoned } => servers.open(&self.handle.set, abandoned),
+                Output::CloseSession => servers.close(),
+                Output::Report(report) => {
+                    if let Some(hosting) = &servers.hosting {
+                        // The session may be over.
+                        let _ = hosting.reports.send(report);
+                    }
+                }
+                Output::Release(token, at) => {
+                    drop(servers.leadership(token).map(|held| held.release(at)));
+                }
+                Output::Decline(token) => drop(servers.leadership(token).map(Leadership::decline)),
+                Output::Suspect(tenure) => self.suspect(tenure),
+                Output::Withdraw => self.withdraw(),
             }
-        }
-        let backbone = &mut self.backbone;
-        match (self.manager.wants_session(boot_time()), &backbone.hosting) {
-            (true, None) if backbone.has_group => {
-                let (client, options) = (backbone.client.clone(), backbone.options.clone());
-                let (set, abandoned) = (self.handle.set.clone(), self.manager.abandoned_session());
-                backbone.hosting = Some(Hosting::start(client, options, set, abandoned));
-            }
-            (false, Some(_)) => {
-                self.manager.on_unassigned(boot_time());
-                self.end_session();
-            }
-            _ => {}
         }
         self.publish();
-        Ok(())
+        Ok(exit)
+    }
+
+    /// Looks at the database's process while its answer is late, once in an interval.
+    fn is_process_working(&mut self, now: Time) -> bool {
+        let (pid, looked_at) = &mut self.inputs.process;
+        let is_late = now >= self.published.borrow().view.checked_at + 2 * REDIS_INTERVAL;
+        if !is_late || now < *looked_at + REDIS_INTERVAL {
+            return false;
+        }
+        *looked_at = now;
+        pid.borrow().is_some_and(process::is_working)
     }
 
     async fn store(&self, stored: Stored) -> Result<(), AgentError> {
@@ -545,29 +356,133 @@ impl Runner {
         written.map_err(|error| AgentError::State(self.state.path.clone(), error))
     }
 
-    fn confirmed_until(&self) -> Time {
-        let session = self.backbone.session.as_ref();
-        session.and_then(Session::valid_until).unwrap_or_default()
+    fn dial(&mut self, node: NodeName, url: String) {
+        self.hang_up(&node);
+        let peer = Peer {
+            node: node.clone(),
+            url: url.clone(),
+            set: self.handle.set.clone(),
+            login: self.peers.login.clone(),
+            ttl: self.handle.ttl,
+        };
+        let asking = peer.keep_asking(self.peers.asked.subscribe(), self.peers.answers.clone());
+        let task = self.tasks.spawn(asking);
+        self.peers.tasks.insert(node, (url, task));
+    }
+
+    fn hang_up(&mut self, node: &NodeName) {
+        if let Some((_, task)) = self.peers.tasks.remove(node) {
+            task.abort();
+        }
+    }
+
+    fn withdraw(&mut self) {
+        if let Some(session) = self.servers.session.clone() {
+            let shard = self.handle.shard.clone();
+            self.tasks
+                .spawn(async move { drop(session.withdraw([shard]).await) });
+        }
+    }
+
+    fn suspect(&mut self, tenure: TenureId) {
+        if let Some(session) = self.servers.session.clone() {
+            let reason = "its agent does not answer this replica's agent";
+            self.tasks
+                .spawn(async move { drop(session.report_faulty(&tenure, reason).await) });
+        }
+    }
+
+    /// The database's warning replaces the manager's.
+    fn add_warning(&self, status: &mut Status) {
+        let warning = self.inputs.redis_warning.borrow().clone();
+        status.warning = warning.or(status.warning.take());
     }
 
     fn publish(&self) {
         let mut next = Published {
             view: self.manager.view(boot_time()),
-            ports: self
-                .peers
-                .tasks
-                .values()
-                .map(|(url, _)| url.clone())
-                .collect(),
-            confirmed_until: self.confirmed_until(),
-            is_paused: self.backbone.is_paused,
+            ports: Vec::from_iter(self.peers.tasks.values().map(|(url, _)| url.clone())),
+            confirmed_until: self.servers.confirmed_until(),
         };
-        next.view.own.warning = self.warning();
+        self.add_warning(&mut next.view.own);
         let state = describe(&next.view.own);
         if describe(&self.published.send_replace(next).view.own) != state {
             log(&format!("{}: {state}", self.handle.set));
-            // A primary that has gone down waits to hear that the servers are there.
-            self.backbone.group_changed.notify_one();
         }
+    }
+}
+
+impl Servers {
+    fn open(&mut self, set: &GroupName, abandoned: Option<SessionKey>) {
+        let (client, options) = (self.client.clone(), self.options.clone());
+        self.hosting = Some(Hosting::start(client, options, set.clone(), abandoned));
+    }
+
+    fn close(&mut self) {
+        (self.session, self.leadership) = (None, None);
+        drop(self.hosting.take().map(Hosting::close));
+    }
+
+    fn confirmed_until(&self) -> Time {
+        let session = self.session.as_ref();
+        session.and_then(Session::valid_until).unwrap_or_default()
+    }
+
+    fn leadership(&self, token: FencingToken) -> Option<&Leadership> {
+        (self.leadership.as_ref()).filter(|held| held.fencing_token() == token)
+    }
+
+    /// Keeps the handle, and returns its token.
+    fn hold(&mut self, leadership: Leadership) -> FencingToken {
+        self.leadership.insert(leadership).fencing_token()
+    }
+
+    /// Translates an event of the session, or its end, and keeps the handles that come with it.
+    fn input_of(&mut self, event: Option<Event>) -> Option<Input> {
+        match event {
+            Some(Event::Opened(session)) => Some(Input::Opened(self.session.insert(session).key())),
+            Some(Event::Session(event)) => self.input_of_session(event),
+            Some(Event::Denied) => Some(Input::Denied),
+            None => {
+                self.close();
+                Some(Input::SessionLost)
+            }
+        }
+    }
+
+    fn input_of_session(&mut self, event: SessionEvent) -> Option<Input> {
+        Some(match event {
+            SessionEvent::Replica { directive } => Input::Directive(directive),
+            SessionEvent::ReplicaStanding { directives } => Input::Directives(directives),
+            SessionEvent::Poll { leadership, .. } => {
+                Input::Poll(leadership.tenure().clone(), leadership.fencing_token())
+            }
+            // There is nothing to prepare: the poll has shown that this copy lacks no data.
+            SessionEvent::Elected { leadership, .. } => {
+                drop(leadership.ready(Position(0)));
+                return None;
+            }
+            SessionEvent::Active { leadership, .. } => {
+                self.hold(leadership);
+                return None;
+            }
+            SessionEvent::HandoverRequested {
+                leadership,
+                successor,
+                ..
+            } => Input::Handover(self.hold(leadership), successor),
+            SessionEvent::Continue { leadership } => Input::Continue(leadership.fencing_token()),
+            SessionEvent::Revoked { leadership } => Input::Revoked(self.hold(leadership)),
+            SessionEvent::Lost { tenure, cause, .. } => {
+                let lost = self.leadership.take_if(|held| *held.tenure() == tenure)?;
+                match cause {
+                    LostCause::SessionGone | LostCause::Ended(Cause::Expired) => {
+                        Input::Expired(lost.fencing_token())
+                    }
+                    _ => Input::Ended(lost.fencing_token()),
+                }
+            }
+            _ => return None,
+        })
     }
 }

@@ -62,7 +62,7 @@ const GAUGES: [Gauge; 13] = [
         |it| obstacle(it).is_none().into(),
     ),
     ("paused", "1 while failover is paused", |it| {
-        it.is_paused.into()
+        it.view.is_paused.into()
     }),
     (
         "login_fails",

@@ -99,7 +99,7 @@ pub(super) fn is_usable(status: &Status, primary: Option<&str>) -> bool {
 pub(super) fn obstacle(published: &Published) -> Option<String> {
     let available = published.view.answers_available;
     match published.view.answers_needed {
-        _ if published.is_paused => Some("failover is paused".into()),
+        _ if published.view.is_paused => Some("failover is paused".into()),
         Some(needed) if boot_time() < published.confirmed_until => (available < needed)
             .then(|| format!("{available} usable replicas, but a failover needs {needed}")),
         _ => Some(
@@ -122,7 +122,7 @@ fn check_quorum(published: &Published) -> Result<Reply, Reply> {
 /// Orders a planned switch, with the agent's own rights.
 async fn fail_over(port: &Port, database: &Handle) -> Result<Reply, Reply> {
     let published = database.published.borrow().clone();
-    if published.is_paused {
+    if published.view.is_paused {
         return Err(Reply::error(
             "ERR failover is paused; see `quorate redis resume`",
         ));

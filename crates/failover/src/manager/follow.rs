@@ -19,9 +19,9 @@ pub(super) const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 const ANSWER_TIME: Duration = Duration::from_millis(150);
 
 impl Manager {
-    /// The servers ask for this copy's position.
-    pub fn on_poll(&mut self, now: Time, tenure: TenureId, token: FencingToken) {
-        if token < self.stored.fence || token <= self.stored.led {
+    pub(super) fn on_poll(&mut self, now: Time, tenure: TenureId, token: FencingToken) {
+        let is_over = token < self.stored.fence || token <= self.stored.led;
+        if is_over || tenure.group != self.settings.shard {
             return;
         }
         self.stop_leading(now, None);
@@ -29,8 +29,7 @@ impl Manager {
         self.session.begin_poll(now, tenure, token);
     }
 
-    /// A peer or an operator asks for the status. Call [`step`](Self::step) before answering.
-    pub fn on_question(&mut self, now: Time, question: Question) -> Status {
+    pub(super) fn on_question(&mut self, now: Time, question: Question) {
         if question.has_news {
             self.peers.ask_soon();
         }
@@ -42,14 +41,14 @@ impl Manager {
             self.stored.promise = promise;
             self.promised_until = self.promised_until.max(now + self.settings.ttl);
         }
-        Status {
+        let status = Status {
             promise,
             ..self.status(now)
-        }
+        };
+        self.outputs.push(Output::Answer(Box::new(status)));
     }
 
-    /// A peer has answered a question that was sent at `asked_at`.
-    pub fn on_answer(&mut self, asked_at: Time, status: Status) {
+    pub(super) fn on_answer(&mut self, asked_at: Time, status: Status) {
         if self.stored.shard.is_some() && status.shard != self.stored.shard {
             return;
         }
@@ -174,8 +173,10 @@ impl Manager {
             return self.session.trust_leader();
         };
         // By then the session of a lost host has ended.
-        if self.session.suspect_leader(now, self.settings.ttl / 4) {
-            self.outputs.push(Output::Suspect(token));
+        if self.session.suspect_leader(now, self.settings.ttl / 4)
+            && let Some(tenure) = self.servers.tenure(token)
+        {
+            self.outputs.push(Output::Suspect(tenure.clone()));
         }
     }
 

@@ -15,13 +15,12 @@ use crate::status::{Serving, Status};
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Manager {
-    /// The session's lease on a tenure.
-    pub fn on_lease(&mut self, token: FencingToken, until: Time) {
-        self.session.note_lease(token, until);
-    }
-
-    /// The servers ask for a handover.
-    pub fn on_handover(&mut self, now: Time, token: FencingToken, successor: Option<NodeName>) {
+    pub(super) fn on_handover(
+        &mut self,
+        now: Time,
+        token: FencingToken,
+        successor: Option<NodeName>,
+    ) {
         let handover = Handover::new(now, successor, self.position(now));
         let is_paused = self.options.is_paused;
         match self.lead_of(token).filter(|_| !is_paused) {
@@ -30,15 +29,13 @@ impl Manager {
         }
     }
 
-    /// The servers have called a handover off.
-    pub fn on_continue(&mut self, token: FencingToken) {
+    pub(super) fn on_continue(&mut self, token: FencingToken) {
         if let Some(lead) = self.lead_of(token) {
             lead.set_handover(None);
         }
     }
 
-    /// The servers have revoked this node's tenure.
-    pub fn on_revoked(&mut self, now: Time, token: FencingToken) {
+    pub(super) fn on_revoked(&mut self, now: Time, token: FencingToken) {
         self.raise_fence(token);
         self.on_ended(now, token);
         if token > self.stored.led || token <= self.stopped {
@@ -46,16 +43,14 @@ impl Manager {
         }
     }
 
-    /// This session's part in a tenure is over.
-    pub fn on_ended(&mut self, now: Time, token: FencingToken) {
+    pub(super) fn on_ended(&mut self, now: Time, token: FencingToken) {
         if self.lead_of(token).is_some() {
             self.stop_leading(now, None);
         }
     }
 
     /// Whether the session holds a tenure that it must not give up yet, as closing it would.
-    #[must_use]
-    pub fn has_tenure(&self) -> bool {
+    pub(super) fn has_tenure(&self) -> bool {
         matches!(self.tenure, Tenure::Leading(_) | Tenure::Stopping { .. })
     }
 

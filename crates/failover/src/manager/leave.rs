@@ -15,8 +15,7 @@ use crate::status::Status;
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Manager {
-    /// The agent is to stop. Go on until [`has_left`](Self::has_left).
-    pub fn on_leave(&mut self, now: Time) {
+    pub(super) fn on_leave(&mut self, now: Time) {
         let since = *self.leaving_since.get_or_insert(now);
         // A switch that is under way can no longer be declined, so it gets the full time.
         if let Some(lead) = self.tenure.lead_mut() {
@@ -24,10 +23,8 @@ impl Manager {
         }
     }
 
-    /// Whether the agent may exit. It must not close its session if it still
-    /// [`has_tenure`](Self::has_tenure).
-    #[must_use]
-    pub fn has_left(&self, now: Time) -> bool {
+    /// Whether the agent may exit.
+    pub(super) fn has_left(&self, now: Time) -> bool {
         let Some(since) = self.leaving_since else {
             return false;
         };

@@ -11,6 +11,8 @@ use crate::status::{Promise, Serving, Status};
 pub(super) struct Peers {
     /// How long an answer stays fresh.
     ttl: Duration,
+    /// The URL at which each is asked.
+    urls: BTreeMap<NodeName, String>,
     answers: BTreeMap<NodeName, Answer>,
     /// When the peers were last asked. `None` makes the next question due.
     asked_at: Option<Time>,
@@ -46,16 +48,26 @@ impl Peers {
         }
     }
 
+    /// Returns whether the peer or its URL is new.
+    pub(super) fn dial(&mut self, node: &NodeName, url: &str) -> bool {
+        self.urls.insert(node.clone(), url.into()).as_deref() != Some(url)
+    }
+
+    pub(super) fn dialled(&self) -> impl Iterator<Item = &NodeName> {
+        self.urls.keys()
+    }
+
     pub(super) fn insert(&mut self, asked_at: Time, status: Status) {
         self.answers
             .insert(status.node.clone(), Answer { status, asked_at });
     }
 
     pub(super) fn remove(&mut self, node: &NodeName) {
+        self.urls.remove(node);
         self.answers.remove(node);
     }
 
-    pub(super) fn clear(&mut self) {
+    pub(super) fn forget_answers(&mut self) {
         self.answers.clear();
     }
 

@@ -30,8 +30,7 @@ impl Host {
 }
 
 impl Manager {
-    /// The servers have opened a session.
-    pub fn on_opened(&mut self, key: SessionKey) {
+    pub(super) fn on_opened(&mut self, key: SessionKey) {
         self.stored.last_session = self.database_address().map(|database| LastSession {
             key,
             host: self.settings.host.clone(),
@@ -41,8 +40,7 @@ impl Manager {
     }
 
     /// The session to close before one is opened. Its tenure takes no writes any more.
-    #[must_use]
-    pub fn abandoned_session(&self) -> Option<SessionKey> {
+    pub(super) fn abandoned_session(&self) -> Option<SessionKey> {
         self.dead_predecessor()
             .filter(|_| !self.parks_for_predecessor())
     }

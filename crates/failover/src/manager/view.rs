@@ -43,7 +43,7 @@ impl Manager {
             attached: last.map_or(0, |seen| seen.attached),
             has_fence: last.is_some_and(|seen| seen.has_fence),
             problem: self.problem(now),
-            warning: None,
+            warning: self.servers.warning(),
         }
     }
 
@@ -74,7 +74,8 @@ impl Manager {
         }
         // Until Quorate manages the set, name the primary that Redis itself replicates from.
         let has_no_members = self.session.set().is_some_and(|set| set.members.is_empty());
-        let is_taken_over = self.stored.is_managed || !(self.is_unfounded || has_no_members);
+        let is_taken_over =
+            self.stored.is_managed || !(self.servers.lacks_group() || has_no_members);
         let seen = self.database.current(now).filter(|_| !is_taken_over)?;
         let address = match &seen.role {
             Role::Primary if seen.attached > 0 => &seen.address,
@@ -109,6 +110,7 @@ impl Manager {
             checked_at: self.database.checked_at(),
             answers_available: all.iter().filter(|node| can_answer(node)).count(),
             answers_needed: set.map(ReplicaSet::answers_needed),
+            is_paused: self.options.is_paused,
             primary: self.primary(now),
             own,
             peers,

@@ -1,17 +1,20 @@
-//! An agent's process: the shipping `Manager`, with a simple session and simulated I/O.
+//! An agent's process: the shipping `Manager`, with simulated I/O and a model of the SDK's session.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_coord::{Command, NodeSpec, ShardCommand};
-use quorate_failover::{Host, Manager, Order, Outage, Output, SetOptions, Settings, View};
+use quorate_failover::{
+    Group, GroupAnswer, Host, Input, Manager, Order, Outage, Output, SetOptions, Settings, View,
+};
 use quorate_types::{
-    ContractVersion, DirectiveKind, FencingToken, ReplicaDirective, Report, SessionKey, TenureId,
-    Time,
+    Cause, ContractVersion, DirectiveKind, FencingToken, NodeName, ReplicaDirective, Report,
+    SessionKey, TenureId, Time,
 };
 
+use super::access::Access;
 use super::servers::{set, shard};
-use super::{Client, HOSTS, Message, SERVERS, TTL_MS, World};
+use super::{Client, Message, SERVERS, TTL_MS, World};
 
 pub(super) enum Directive {
     Tenure(TenureId, DirectiveKind),
@@ -34,7 +37,13 @@ pub(super) struct Agent {
     life: u64,
     pub(super) frozen_until_ms: u64,
     manager: Manager,
+    /// While it is to open a session: the abandoned one that it closes first.
+    opening: Option<Option<SessionKey>>,
     session: Option<Session>,
+    /// The host of each peer that it asks.
+    peers: BTreeMap<NodeName, usize>,
+    /// The host that waits for its answer, with the life and the time of that host's question.
+    asker: Option<(usize, u64, Time)>,
     /// When it last sent a keep-alive, or without a session a read.
     asked_ms: u64,
     /// Whether the servers have answered since it last looked.
@@ -54,6 +63,7 @@ impl World {
         let (life, host) = (self.new_id(), &mut self.hosts[at]);
         let settings = Settings {
             node: host.name.clone(),
+            shard: shard(),
             port: at.to_string(),
             ttl: Duration::from_millis(TTL_MS),
             busy_timeout: Duration::from_millis(2 * TTL_MS),
@@ -69,7 +79,10 @@ impl World {
             life,
             frozen_until_ms: start_ms,
             manager,
+            opening: None,
             session: None,
+            peers: BTreeMap::new(),
+            asker: None,
             asked_ms: 0,
             has_answer: false,
             order: None,
@@ -114,7 +127,6 @@ impl World {
 
     pub(super) fn deliver_messages(&mut self) {
         for (arrival_ms, from, to, message) in std::mem::take(&mut self.messages) {
-            let now = self.hosts[to].time(self.now_ms);
             if !self.is_linked(from, to) {
                 continue;
             }
@@ -128,26 +140,16 @@ impl World {
                     asked_at,
                     question,
                 } => {
-                    let status = Box::new(self.agent(to).manager.on_question(now, question));
+                    self.agent(to).asker = Some((from, life, asked_at));
+                    self.give(to, Input::Question(question));
                     self.step(to);
-                    let answer = (
-                        self.arrival_ms(),
-                        to,
-                        from,
-                        Message::Answer {
-                            life,
-                            asked_at,
-                            status,
-                        },
-                    );
-                    self.messages.push(answer);
                 }
                 Message::Answer {
                     life,
                     asked_at,
                     status,
                 } if life == self.agent(to).life => {
-                    self.agent(to).manager.on_answer(asked_at, *status);
+                    self.give(to, Input::Answer(asked_at, status));
                     self.step(to);
                 }
                 Message::Answer { .. } => {}
@@ -162,20 +164,19 @@ impl World {
         self.drive(at);
         self.step(at);
         if self.is_linked(at, SERVERS) {
-            self.tick_session(at);
+            self.tick_servers(at);
         }
     }
 
     fn drive(&mut self, at: usize) {
         let (now_ms, host) = (self.now_ms, &self.hosts[at]);
-        let (now, run, is_frozen) = (
-            host.time(now_ms),
+        let (run, is_frozen) = (
             host.redis.run,
             host.redis.run > 0 && !host.redis.runs(now_ms),
         );
         // Half of the databases that stall are only busy.
         if is_frozen && host.redis.stopped_until_ms.is_multiple_of(2) {
-            self.agent(at).manager.on_work(now);
+            self.give(at, Input::Working);
         }
         let Some((_, order)) = self
             .agent(at)
@@ -192,104 +193,89 @@ impl World {
         let redis = &self.hosts[at].redis;
         let seen = (redis.history, redis.writes.len());
         self.agent(at).last_seen = Some(seen);
-        self.agent(at).manager.on_result(now, result);
+        self.give(at, Input::Result(Box::new(result)));
+    }
+
+    fn give(&mut self, at: usize, input: Input) {
+        let now = self.hosts[at].time(self.now_ms);
+        self.agent(at).manager.on_input(now, input);
     }
 
     fn step(&mut self, at: usize) {
-        let options = SetOptions {
-            first_primary: Some(self.hosts[0].name.clone()),
-            ..SetOptions::default()
-        };
-        let (now, agent) = (self.hosts[at].time(self.now_ms), self.agent(at));
-        if let Some(Session {
-            held: Some((_, token, counts)),
-            lease,
-            ..
-        }) = &agent.session
+        if let Some(session) = &self.agent(at).session
+            && let Some((_, token, counts)) = session.held
         {
-            agent
-                .manager
-                .on_lease(*token, if *counts { *lease } else { Time::ZERO });
+            let until = if counts { session.lease } else { Time::ZERO };
+            self.give(at, Input::Lease(token, until));
         }
-        agent.manager.on_settings(options);
-        for output in agent.manager.step(now) {
-            if !matches!(output, Output::Ask(_) | Output::Order(Order::Observe)) {
+        let now = self.hosts[at].time(self.now_ms);
+        for output in self.agent(at).manager.step(now) {
+            let is_routine = matches!(
+                output,
+                Output::Ask(_)
+                    | Output::Answer(_)
+                    | Output::ReadGroup
+                    | Output::Order(Order::Observe)
+            );
+            if !is_routine {
                 self.trace(|| format!("  n{at} {output:?} {:?}", self.hosts[at].redis.mode));
             }
             self.carry_out_output(at, now, output);
         }
-        let agent = self.agent(at);
-        if !agent.manager.wants_session(now)
-            && let Some(session) = agent.session.take()
-        {
-            agent.manager.on_unassigned(now);
-            if self.is_linked(at, SERVERS) {
-                let session = session.key;
-                self.cluster
-                    .propose(Client::Agent(at), Command::CloseSession { session });
-            }
-        }
     }
 
     fn carry_out_output(&mut self, at: usize, now: Time, output: Output) {
-        let (arrival_ms, life) = (self.arrival_ms(), self.agent(at).life);
-        let (token, report) = match output {
-            Output::Store(stored) => return self.hosts[at].stored = *stored,
-            Output::Order(order) => return self.agent(at).order = Some((arrival_ms, order)),
+        let (arrival_ms, agent) = (self.arrival_ms(), self.agent(at));
+        match output {
+            Output::Store(stored) => self.hosts[at].stored = *stored,
+            Output::Order(order) => agent.order = Some((arrival_ms, order)),
+            Output::Dial(node, url) => {
+                agent.peers.insert(node, url.parse().expect("a host"));
+            }
+            Output::HangUp(node) => drop(agent.peers.remove(&node)),
             Output::Ask(question) => {
-                for to in (0..HOSTS).filter(|it| *it != at) {
-                    let message = (
-                        self.arrival_ms(),
-                        at,
-                        to,
-                        Message::Question {
-                            life,
-                            asked_at: now,
-                            question,
-                        },
-                    );
-                    self.messages.push(message);
-                }
-                return;
-            }
-            Output::Report(report) => {
-                if let Some(session) = &mut self.agent(at).session {
-                    let report = ShardCommand::Report {
-                        session: session.key,
-                        reports: vec![report],
+                let (life, asked_at) = (agent.life, now);
+                for to in Vec::from_iter(agent.peers.values().copied()) {
+                    let message = Message::Question {
+                        life,
+                        asked_at,
+                        question,
                     };
-                    session.up.push_back((arrival_ms, Command::Shards(report)));
+                    let arrival_ms = self.arrival_ms();
+                    self.messages.push((arrival_ms, at, to, message));
                 }
-                return;
             }
-            Output::Release(token, position) => (token, Report::Released { position }),
-            Output::Decline(token) => (token, Report::Declined),
-            Output::Suspect(token) => return self.report_faulty(at, token, arrival_ms),
-            Output::Withdraw => unreachable!("no agent is told to stop"),
-        };
-        if let Some(session) = &mut self.agent(at).session
-            && let Some((tenure, ..)) = session.held.clone().filter(|it| it.1 == token)
-        {
-            let report = Command::Report {
-                session: session.key,
-                reports: vec![(tenure, report)],
-            };
-            session.up.push_back((arrival_ms, report));
+            Output::Answer(status) => {
+                let (to, life, asked_at) = agent.asker.take().expect("it was asked");
+                let message = Message::Answer {
+                    life,
+                    asked_at,
+                    status,
+                };
+                self.messages.push((arrival_ms, at, to, message));
+            }
+            Output::ReadGroup => agent.asked_ms = 0,
+            Output::OpenSession { abandoned } => agent.opening = Some(abandoned),
+            Output::CloseSession => self.close_session(at),
+            Output::Exit { .. } | Output::Withdraw => unreachable!("no agent is told to stop"),
+            Output::Report(_) | Output::Release(..) | Output::Decline(_) | Output::Suspect(_) => {
+                if let Some(session) = &mut agent.session
+                    && let Some(command) = session.command_of(output)
+                {
+                    session.up.push_back((arrival_ms, command));
+                }
+            }
         }
     }
 
-    fn report_faulty(&mut self, at: usize, token: FencingToken, arrival_ms: u64) {
-        let group = self.cluster.state().group(&shard());
-        let tenure = group.filter(|group| group.token_last == token);
-        if let Some(tenure) = tenure.and_then(|group| group.tenure_key())
-            && let Some(session) = &mut self.agent(at).session
+    fn close_session(&mut self, at: usize) {
+        self.agent(at).opening = None;
+        if let Some(Session { key: session, .. }) = self.agent(at).session.take()
+            && self.is_linked(at, SERVERS)
+            && self.access() == Access::Granted
         {
-            let report = Command::ReportFaulty {
-                session: session.key,
-                tenure,
-                reason: "out of reach".into(),
-            };
-            session.up.push_back((arrival_ms, report));
+            self.cluster
+                .propose(Client::Agent(at), Command::CloseSession { session });
         }
     }
 
@@ -315,8 +301,11 @@ impl World {
             stored: Vec::new(),
         };
         let (now_ms, agent) = (self.now_ms, self.agent(at));
+        // An attempt that was given up leaves its session to expire.
+        if agent.opening.take().is_none() {
+            return;
+        }
         agent.asked_ms = 0;
-        agent.manager.on_opened(key);
         agent.session = Some(Session {
             key,
             down: VecDeque::new(),
@@ -325,6 +314,7 @@ impl World {
             next_lease: None,
             held: None,
         });
+        self.give(at, Input::Opened(key));
     }
 
     /// A keep-alive is answered. Its number is the time at which it was sent.
@@ -350,40 +340,79 @@ impl World {
         }
     }
 
-    fn tick_session(&mut self, at: usize) {
-        let (now_ms, now) = (self.now_ms, self.hosts[at].time(self.now_ms));
-        let (client, host) = (Client::Agent(at), &mut self.hosts[at]);
-        let agent = host
-            .agent
-            .as_mut()
-            .expect("each host has one from the start");
-        if std::mem::take(&mut agent.has_answer) {
-            agent.manager.on_contact(now);
+    /// Any answer of the servers stands for a read of the group.
+    fn read_group(&mut self, at: usize) {
+        let (access, session) = (self.access(), self.agent(at).session.as_ref());
+        let confirmed_until = session.map_or(Time::ZERO, |session| session.lease);
+        let answer = match access {
+            Access::Granted | Access::ViewOnly => GroupAnswer::Found(Box::new(self.group())),
+            Access::NewPassword | Access::UserRemoved => {
+                GroupAnswer::LoginFailed { confirmed_until }
+            }
+            Access::RoleRevoked => GroupAnswer::Denied,
+        };
+        self.give(at, Input::Group(answer));
+        if access == Access::ViewOnly {
+            self.give(at, Input::Denied);
         }
-        let (state, is_due) = (self.cluster.state(), now_ms >= agent.asked_ms + TTL_MS / 4);
-        let Some(session) = &mut agent.session else {
-            let is_free = (state.node(&host.name)).is_none_or(|node| node.session.is_none());
-            let abandoned = agent.manager.abandoned_session();
-            let abandoned = abandoned.filter(|key| state.session(key.id).is_some());
-            if is_due {
-                agent.asked_ms = now_ms;
-                self.cluster.read(client);
-            }
-            if !agent.manager.wants_session(now) || !self.cluster.is_idle(client) {
-                return;
-            }
-            if let Some(session) = abandoned {
-                self.cluster
-                    .propose(client, Command::CloseSession { session });
-                self.count("sessions closed by a restarted agent");
-            } else if is_free {
-                self.open_session(at);
-            }
+    }
+
+    fn group(&self) -> Group {
+        let state = self.cluster.state();
+        let group = state.group(&shard()).expect("it is never deleted");
+        let contenders = group.contenders.iter().filter_map(|(session, contender)| {
+            let node = state.session(*session)?.node.clone()?;
+            Some((node, contender.configuration.endpoints.clone()))
+        });
+        Group {
+            options: SetOptions {
+                first_primary: Some(self.hosts[0].name.clone()),
+                ..SetOptions::default()
+            },
+            tenure: group.tenure_key().map(|tenure| (tenure, group.token_last)),
+            contenders: contenders.collect(),
+        }
+    }
+
+    fn tick_servers(&mut self, at: usize) {
+        if std::mem::take(&mut self.agent(at).has_answer) {
+            self.read_group(at);
+        }
+        let (now_ms, access, client) = (self.now_ms, self.access(), Client::Agent(at));
+        let agent = self.agent(at);
+        let (is_due, opening) = (now_ms >= agent.asked_ms + TTL_MS / 4, agent.opening);
+        // A session that is denied keeps trying in silence.
+        if agent.session.is_some() && access.keeps_sessions() {
+            return self.tick_session(at, is_due);
+        }
+        if is_due {
+            agent.asked_ms = now_ms;
+            self.cluster.read(client);
+        }
+        let may_open = access == Access::Granted && self.cluster.is_idle(client);
+        let Some(abandoned) = opening.filter(|_| may_open) else {
             return;
         };
-        if state.session(session.key.id).is_none() {
-            agent.session = None;
-            agent.manager.on_session_lost(now);
+        let state = self.cluster.state();
+        if let Some(session) = abandoned.filter(|key| state.session(key.id).is_some()) {
+            self.cluster
+                .propose(client, Command::CloseSession { session });
+            self.count("sessions closed by a restarted agent");
+        } else if (state.node(&self.hosts[at].name)).is_none_or(|node| node.session.is_none()) {
+            self.open_session(at);
+        }
+    }
+
+    fn tick_session(&mut self, at: usize, is_due: bool) {
+        let (now_ms, client) = (self.now_ms, Client::Agent(at));
+        let agent = self.hosts[at].agent.as_mut().expect("it has a session");
+        let session = agent.session.as_mut().expect("the caller has checked it");
+        if self.cluster.state().session(session.key.id).is_none() {
+            if let Some((_, token, _)) = agent.session.take().and_then(|session| session.held) {
+                self.give(at, Input::Expired(token));
+                self.step(at);
+            }
+            self.give(at, Input::SessionLost);
             return self.step(at);
         }
         let command = session.up.pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
@@ -406,46 +435,64 @@ impl World {
             None => {}
         }
         if let Some((_, directive)) = directive {
-            agent.on_directive(now, directive);
+            if let Some(input) = session.input_of(directive) {
+                self.give(at, input);
+            }
             self.step(at);
         }
     }
 }
 
-impl Agent {
-    fn on_directive(&mut self, now: Time, directive: Directive) {
-        let (manager, session) = (
-            &mut self.manager,
-            self.session.as_mut().expect("it came by one"),
-        );
+impl Session {
+    fn input_of(&mut self, directive: Directive) -> Option<Input> {
         let (tenure, kind) = match directive {
             Directive::Tenure(tenure, kind) => (tenure, kind),
-            Directive::Replica(ReplicaDirective::Host(it)) => {
-                return manager.on_assignment(now, *it);
-            }
-            Directive::Replica(ReplicaDirective::Delete(it)) => {
-                return manager.on_deleted(now, it.id);
-            }
-            Directive::Replica(_) => return,
+            Directive::Replica(directive) => return Some(Input::Directive(directive)),
         };
-        match (kind, session.held.as_mut().filter(|it| it.0 == tenure)) {
-            (DirectiveKind::Poll { token, .. }, _) => manager.on_poll(now, tenure, token),
+        let held = self.held.as_mut().filter(|held| held.0 == tenure);
+        Some(match (kind, held) {
+            (DirectiveKind::Poll { token, .. }, _) => Input::Poll(tenure, token),
             (DirectiveKind::Activate { token, .. }, _) => {
-                session.held = Some((tenure, token, true));
+                self.held = Some((tenure, token, true));
+                return None;
             }
             (DirectiveKind::Drain { successor, .. }, Some(held)) => {
-                manager.on_handover(now, held.1, successor);
+                Input::Handover(held.1, successor)
             }
-            (DirectiveKind::Continue, Some(held)) => manager.on_continue(held.1),
+            (DirectiveKind::Continue, Some(held)) => Input::Continue(held.1),
             (DirectiveKind::Revoke, Some(held)) => {
                 held.2 = false;
-                manager.on_revoked(now, held.1);
+                Input::Revoked(held.1)
             }
-            (DirectiveKind::Ended { .. }, Some(held)) => {
-                manager.on_ended(now, held.1);
-                session.held = None;
+            (DirectiveKind::Ended { cause }, Some(_)) => match (cause, self.held.take()?.1) {
+                (Cause::Expired, token) => Input::Expired(token),
+                (_, token) => Input::Ended(token),
+            },
+            _ => return None,
+        })
+    }
+
+    fn command_of(&self, output: Output) -> Option<Command> {
+        let session = self.key;
+        let (token, report) = match output {
+            Output::Report(report) => {
+                let reports = vec![report];
+                return Some(Command::Shards(ShardCommand::Report { session, reports }));
             }
-            _ => {}
-        }
+            Output::Suspect(tenure) => {
+                let reason = "out of reach".into();
+                return Some(Command::ReportFaulty {
+                    session,
+                    tenure,
+                    reason,
+                });
+            }
+            Output::Release(token, position) => (token, Report::Released { position }),
+            Output::Decline(token) => (token, Report::Declined),
+            _ => return None,
+        };
+        let (tenure, ..) = self.held.clone().filter(|held| held.1 == token)?;
+        let reports = vec![(tenure, report)];
+        Some(Command::Report { session, reports })
     }
 }

@@ -3,6 +3,7 @@
 use quorate_coord::Command;
 use quorate_types::{NodeName, ShardOrder, TransferMode};
 
+use super::access::Access;
 use super::servers::{set, shard, spec};
 use super::{Client, FAULTY_MS, HOSTS, SERVERS, TICK_MS, TTL_MS, Weather, World};
 
@@ -77,6 +78,7 @@ impl World {
                 24
             }
             _ if self.random.u8(..20) == 0 => 20,
+            _ if self.random.u8(..40) == 0 => 25,
             _ if self.random.u8(..10) == 0 => self.random.u8(22..24),
             _ => self.random.u8(..17),
         };
@@ -104,6 +106,10 @@ impl World {
             21 => self.stop_agents(FAULTY_MS.end),
             22 => self.lead_by_links(),
             24 => self.shut_down_site(until_ms),
+            25 => {
+                let loss = Access::LOSSES[self.random.usize(..Access::LOSSES.len())];
+                self.restriction = (loss, until_ms);
+            }
             23 => self.cut_from_peers(at, until_ms + 2 * TTL_MS),
             _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);
