@@ -31,6 +31,9 @@ pub enum CodecError {
         #[source]
         source: postcard::Error,
     },
+    /// A snapshot's state is refused.
+    #[error(transparent)]
+    State(#[from] quorate_coord::ImageError),
     /// Bytes are left over.
     #[error("{what} has {count} bytes too many")]
     Trailing {

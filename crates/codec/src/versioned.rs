@@ -161,9 +161,10 @@ pub fn read_snapshot(from: &mut dyn Read) -> Result<(SnapshotMeta, State), Codec
     let found = from.pop().map_err(|_| CodecError::Empty { what })?;
     check_format(FORMATS, what, found)?;
     let mut decoder = postcard::Deserializer::from_flavor(from);
-    let snapshot = Deserialize::deserialize(&mut decoder).map_err(malformed)?;
+    let meta = SnapshotMeta::deserialize(&mut decoder).map_err(malformed)?;
+    let state = State::load(&mut decoder).map_err(malformed)??;
     match decoder.finalize().map_err(malformed)? as usize {
-        0 => Ok(snapshot),
+        0 => Ok((meta, state)),
         count => Err(CodecError::Trailing { what, count }),
     }
 }

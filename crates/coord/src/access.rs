@@ -8,6 +8,7 @@ pub(crate) mod approvals;
 
 mod nodes;
 pub(crate) mod owners;
+pub(crate) mod stored;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -96,19 +97,15 @@ impl AccessChange {
 /// # Invariants
 /// - Each user has a role here, and exists in the key space's store.
 /// - While access control is on, so is the key space's authentication.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessStore {
     is_on: bool,
     /// Whether the key space's authentication was off before.
     turned_auth_on: bool,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     grants: OrdMap<String, BTreeSet<AccessGrant>>,
     approvals: Arc<ApprovalStore>,
-    /// Stored apart, with the parts of level 3.
-    #[serde(skip)]
     owners: owners::Owners,
-    /// For each waiting change that was asked for at level 3. Stored with `owners`.
-    #[serde(skip)]
+    /// For each waiting change that was asked for from level 3 on.
     bases: Arc<approvals::Bases>,
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod details;
 pub(crate) mod item;
 pub(crate) mod orders;
 pub(crate) mod outages;
+pub(crate) mod stored;
 pub(crate) mod writer;
 mod znodes;
 
@@ -18,7 +19,6 @@ use quorate_keys::PublicKey;
 use quorate_record::{Frontier, KeyHistory};
 use quorate_text::{Message, Quantity};
 use quorate_types::{ClusterTime, NAME_BYTES_MAX, ReplicaId, WallTime};
-use serde::{Deserialize, Serialize};
 
 use crate::audit::outages::OutageList;
 use crate::command::validate;
@@ -31,7 +31,7 @@ const PREFIXES_MAX: usize = 64;
 const RECORD_KEPT_MS_MIN: u64 = 3_600_000;
 
 /// The audit log's settings, and the tree over its items.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordStore {
     is_on: bool,
     tree: Frontier,
@@ -41,30 +41,13 @@ pub struct RecordStore {
     kept_ms: Option<u64>,
     /// The last wall clock of a caller, and the cluster time then.
     clock: (ClusterTime, WallTime),
-    #[serde(skip)]
-    level3: Level3Part,
-    /// Stored from level 4 on.
-    #[serde(skip)]
-    pub(crate) outages: OutageList,
-}
-
-/// What level 3 adds to a snapshot.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Level3Part {
     keys: KeyHistory,
     /// Earlier settings of the retention have let older items be deleted.
     expired_before: WallTime,
+    outages: OutageList,
 }
 
 impl RecordStore {
-    pub(crate) fn level3_part(&self) -> &Level3Part {
-        &self.level3
-    }
-
-    pub(crate) fn load_level3_part(&mut self, part: Level3Part) {
-        self.level3 = part;
-    }
-
     /// The record of a new cluster that continues from this one's state. The old items stay with
     /// the old cluster's servers.
     pub(crate) fn of_new_cluster(&self) -> Self {
@@ -72,10 +55,7 @@ impl RecordStore {
             is_on: self.is_on,
             prefixes: self.prefixes.clone(),
             kept_ms: self.kept_ms,
-            level3: Level3Part {
-                keys: self.level3.keys.clone(),
-                ..Level3Part::default()
-            },
+            keys: self.keys.clone(),
             ..Self::default()
         }
     }
@@ -122,13 +102,13 @@ impl RecordStore {
         let by_current = self
             .kept_ms
             .map_or(0, |kept_ms| now.0.saturating_sub(kept_ms));
-        WallTime(by_current).max(self.level3.expired_before)
+        WallTime(by_current).max(self.expired_before)
     }
 
     /// All keys that the servers have had since feature level 3.
     #[must_use]
     pub fn key_history(&self) -> &KeyHistory {
-        &self.level3.keys
+        &self.keys
     }
 
     /// The wall clock, estimated from that of the last caller.
@@ -156,7 +136,7 @@ impl RecordStore {
         let before = self.kept_ms;
         if before != kept_ms {
             if now.has(Rule::RetentionIsRemembered) {
-                self.level3.expired_before = self.expired_before(self.wall_now(now));
+                self.expired_before = self.expired_before(self.wall_now(now));
             }
             self.kept_ms = kept_ms;
         }
@@ -179,7 +159,7 @@ impl RecordStore {
     pub(crate) fn extend_key_history(&mut self, now: Now, keys: &BTreeMap<ReplicaId, PublicKey>) {
         if now.has(Rule::KeyHistory) {
             for (member, key) in keys {
-                self.level3.keys.add(*member, *key);
+                self.keys.add(*member, *key);
             }
         }
     }

@@ -19,7 +19,7 @@ pub(crate) mod compact;
 pub(crate) mod effort;
 mod hash;
 mod history;
-mod image;
+pub(crate) mod image;
 mod index;
 mod read;
 mod trim;

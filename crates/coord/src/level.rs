@@ -199,6 +199,9 @@ rules! {
     Outages = 4,
     /// A managed database that gives up its tenure without a handover is recorded as failed.
     AuditDatabaseFailures = 4,
+
+    /// A snapshot is a list of tagged, versioned sections.
+    SnapshotSections = 5,
 }
 
 impl Rule {

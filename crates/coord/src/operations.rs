@@ -10,6 +10,7 @@ mod budget;
 mod claims;
 pub(crate) mod command;
 mod explain;
+pub(crate) mod flat;
 mod handles;
 mod handover;
 mod level2;
@@ -22,6 +23,7 @@ mod roll_call;
 mod scheduler;
 pub(crate) mod scope;
 pub(crate) mod steps;
+pub(crate) mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -102,11 +104,9 @@ pub struct Step {
     returns: bool,
     /// Its node's value of the label by which the operation is limited, also while its agent is away.
     label: Option<String>,
-    /// What feature level 3 adds. It is stored apart.
-    #[serde(skip)]
+    /// Its times and output.
     pub record: StepRecord,
-    /// Only while it is clearing. Stored with the parts of level 4.
-    #[serde(skip)]
+    /// Only while it is clearing.
     roll_call: Option<RollCall>,
 }
 
@@ -152,8 +152,7 @@ pub struct Operation {
     pub undoes: bool,
     /// Whether nothing is left to do.
     pub is_over: bool,
-    /// What feature level 3 adds. It is stored apart.
-    #[serde(skip)]
+    /// Its pacing, and operators' decisions.
     pub progress: OperationProgress,
     /// The groups whose leaders or followers its steps are for. Derived from the plan.
     #[serde(skip)]
@@ -224,7 +223,7 @@ impl Operation {
 }
 
 /// The operations that run, and the latest that are over.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OperationStore {
     last: OperationNumber,
     by_number: BTreeMap<OperationNumber, Arc<Operation>>,
@@ -233,10 +232,8 @@ pub struct OperationStore {
     ordered_at: Revision,
 
     /// From level 3 on: cluster time and wall time of the last order or report.
-    #[serde(skip)]
     clocks: (ClusterTime, WallTime),
     /// From level 3 on: the group that a node must not lead, because of a step that is under way.
-    #[serde(skip)]
     barred: BTreeMap<NodeName, GroupName>,
 }
 
@@ -262,6 +259,7 @@ impl OperationStore {
             if *number > self.last
                 || operation.steps.is_empty()
                 || operation.steps.len() != operation.plan.steps().count()
+                || operation.progress.canaries.last() >= Some(&(operation.steps.len() as u32))
             {
                 return Err(format!("operation {number} does not match its plan"));
             }

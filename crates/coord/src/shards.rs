@@ -23,6 +23,7 @@ pub(crate) mod requests;
 pub(crate) mod resize;
 mod set_planner;
 pub(crate) mod sets;
+pub(crate) mod stored;
 pub(crate) mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -217,63 +218,25 @@ pub struct ShardAssignments {
 ///
 /// # Invariants
 /// - `moving` has the shards for which [`Shard::is_moving`] holds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShardStore {
     sets: BTreeMap<GroupName, Arc<ShardSet>>,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     by_id: OrdMap<GroupId, Arc<Shard>>,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     hosts: OrdMap<NodeName, Arc<ShardHost>>,
-    #[serde(deserialize_with = "crate::snapshot::bounded::set")]
     moving: OrdSet<GroupId>,
     /// The revision of the last change of any shard.
     changed_at: Revision,
     /// Level 2 only: when a replica counts as stuck, so that its node may load another.
     stuck_at: Option<ClusterTime>,
-    /// Stored apart, with the parts of level 3.
-    #[serde(skip)]
     requests: Requests,
-    #[serde(skip)]
     replica_sets: SetStore,
-    #[serde(skip)]
-    removed: Removed,
-    #[serde(skip)]
+    /// For shards without a replica set: the nodes that were ordered to delete their copy.
+    removed: OrdMap<GroupId, Vec<NodeName>>,
     losses: HostLosses,
-    #[serde(skip)]
     index: Index,
 }
 
-/// For shards without a replica set: the nodes that were ordered to delete their copy.
-type Removed = OrdMap<GroupId, Vec<NodeName>>;
-
-/// What level 3 adds to a snapshot.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Level3Part {
-    requests: Requests,
-    replica_sets: SetStore,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    removed: Removed,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    losses: HostLosses,
-}
-
 impl ShardStore {
-    pub(crate) fn level3_part(&self) -> Level3Part {
-        Level3Part {
-            requests: self.requests.clone(),
-            replica_sets: self.replica_sets.clone(),
-            removed: self.removed.clone(),
-            losses: self.losses.clone(),
-        }
-    }
-
-    pub(crate) fn load_level3_part(&mut self, part: Level3Part) {
-        self.requests = part.requests;
-        self.replica_sets = part.replica_sets;
-        self.removed = part.removed;
-        self.losses = part.losses;
-    }
-
     pub(crate) fn check(&self, has_group: impl Fn(&GroupId) -> bool) -> Result<(), String> {
         for (id, shard) in &self.by_id {
             let nodes: BTreeSet<_> = shard.replicas.iter().map(|replica| &replica.node).collect();

@@ -1,261 +1,110 @@
-//! The state as stored in snapshots, without derived data. Loading checks it and never panics.
+//! The state as stored in snapshots, without derived data (docs/internals/storage.md#formats).
+//!
+//! A [`Header`] comes first. Its feature level says whether `sections` follow, or the `flat` layout
+//! of older levels. Both are written and read piece by piece. Loading checks the state and never
+//! panics.
 
 pub(crate) mod bounded;
 mod digest;
-mod level4;
+mod flat;
 pub(crate) mod restore;
+mod sections;
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
-use quorate_types::{ClusterTime, FeatureLevel, LogIndex, NodeName, Revision, SessionId, Term};
+use quorate_types::{ClusterTime, FeatureLevel, LogIndex, Revision, SessionId, Term};
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::access::AccessStore;
-use crate::apply::kv::{ALARMS_MAX, Alarms};
-use crate::audit::RecordStore;
-use crate::divergences::DivergenceStore;
-use crate::groups::map::GroupMap;
-use crate::groups::spread::{Balance, Sweep};
-use crate::groups::voters::PollMemories;
-use crate::groups::{GroupId, GroupStore};
-use crate::kv::{AuthStore, KvStore};
+use crate::apply::kv::ALARMS_MAX;
 use crate::level::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, Rule};
-use crate::members::MemberStore;
-use crate::operations::OperationStore;
-use crate::overload::Overload;
-use crate::sessions::dedup::Dedup;
-use crate::sessions::{Node, Session, SessionStore};
-use crate::shards::ShardStore;
-use crate::snapshot::level4::Level4;
 use crate::state::State;
 
-/// A stored state contradicts itself. The snapshot is corrupt: fetch another one from a peer.
+/// Why a stored state that decodes cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the stored state is inconsistent: {0}")]
-pub struct ImageError(String);
-
-/// The stored state. Each feature level may add parts at the end, which are only there once that
-/// level is in force.
-pub(crate) struct Image {
-    first: FirstImage,
-    access: AccessStore,
-    members: Arc<MemberStore>,
-    record: Arc<RecordStore>,
-    operations: Arc<OperationStore>,
-    shards: Arc<ShardStore>,
-    polls: PollMemories,
-    overload: Arc<Overload>,
-    divergences: Arc<DivergenceStore>,
-    level4: Level4,
+pub enum ImageError {
+    /// The snapshot is corrupt: fetch another one from a peer.
+    #[error("the stored state is inconsistent: {0}")]
+    Inconsistent(String),
+    /// A newer release wrote it.
+    #[error(
+        "the stored state has version {version} of section {tag:?}, which this release cannot read: upgrade this server"
+    )]
+    UnknownSection {
+        /// The section's tag.
+        tag: String,
+        /// Its version.
+        version: u32,
+    },
 }
 
-impl Serialize for Image {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let has_level2 = Rule::AccessControl.holds_at(self.first.feature_level);
-        let has_level3 = Rule::Planners.holds_at(self.first.feature_level);
-        let has_level4 = Rule::ClusterIdentity.holds_at(self.first.feature_level);
-        let later = 5 * usize::from(has_level2) + 8 * usize::from(has_level3);
-        let mut parts = to.serialize_tuple(1 + later + usize::from(has_level4))?;
-        parts.serialize_element(&self.first)?;
-        if has_level2 {
-            parts.serialize_element(&self.access)?;
-            parts.serialize_element(&self.members)?;
-            parts.serialize_element(&self.record)?;
-            parts.serialize_element(&self.operations)?;
-            parts.serialize_element(&self.shards)?;
-        }
-        if has_level3 {
-            parts.serialize_element(&self.shards.level3_part())?;
-            parts.serialize_element(&self.polls)?;
-            parts.serialize_element(&self.access.level3_part())?;
-            parts.serialize_element(&self.operations.level3_part())?;
-            parts.serialize_element(&self.overload)?;
-            parts.serialize_element(&self.first.kv.level3_part())?;
-            parts.serialize_element(&self.divergences)?;
-            parts.serialize_element(self.record.level3_part())?;
-        }
-        if has_level4 {
-            parts.serialize_element(&self.level4)?;
-        }
-        parts.end()
-    }
-}
-
-impl<'de> Deserialize<'de> for Image {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Parts;
-
-        impl<'de> Visitor<'de> for Parts {
-            type Value = Image;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("a stored state")
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Image, A::Error> {
-                let missing = |at| A::Error::invalid_length(at, &"all parts of a stored state");
-                let first: FirstImage = parts.next_element()?.ok_or_else(|| missing(0))?;
-                let mut image = Image {
-                    first,
-                    access: AccessStore::default(),
-                    members: Arc::default(),
-                    record: Arc::default(),
-                    operations: Arc::default(),
-                    shards: Arc::default(),
-                    polls: PollMemories::default(),
-                    overload: Arc::default(),
-                    divergences: Arc::default(),
-                    level4: Level4::default(),
-                };
-                if Rule::AccessControl.holds_at(image.first.feature_level) {
-                    image.access = parts.next_element()?.ok_or_else(|| missing(1))?;
-                    image.members = parts.next_element()?.ok_or_else(|| missing(2))?;
-                    image.record = parts.next_element()?.ok_or_else(|| missing(3))?;
-                    image.operations = parts.next_element()?.ok_or_else(|| missing(4))?;
-                    image.shards = parts.next_element()?.ok_or_else(|| missing(5))?;
-                }
-                if Rule::Planners.holds_at(image.first.feature_level) {
-                    let part = parts.next_element()?.ok_or_else(|| missing(6))?;
-                    Arc::make_mut(&mut image.shards).load_level3_part(part);
-                    image.polls = parts.next_element()?.ok_or_else(|| missing(7))?;
-                    let part = parts.next_element()?.ok_or_else(|| missing(8))?;
-                    image.access.load_level3_part(part);
-                    let part = parts.next_element()?.ok_or_else(|| missing(9))?;
-                    let loaded = Arc::make_mut(&mut image.operations).load_level3_part(part);
-                    loaded.map_err(A::Error::custom)?;
-                    image.overload = parts.next_element()?.ok_or_else(|| missing(10))?;
-                    let part = parts.next_element()?.ok_or_else(|| missing(11))?;
-                    image.first.kv.load_level3_part(part);
-                    image.divergences = parts.next_element()?.ok_or_else(|| missing(12))?;
-                    let part = parts.next_element()?.ok_or_else(|| missing(13))?;
-                    Arc::make_mut(&mut image.record).load_level3_part(part);
-                }
-                if Rule::ClusterIdentity.holds_at(image.first.feature_level) {
-                    image.level4 = parts.next_element()?.ok_or_else(|| missing(14))?;
-                }
-                Ok(image)
-            }
-        }
-
-        from.deserialize_tuple(15, Parts)
-    }
-}
-
-/// What the first feature level stores.
+/// The start of a stored state. It is the same at all levels.
 #[derive(Serialize, Deserialize)]
-struct FirstImage {
+struct Header {
     applied_index: LogIndex,
     applied_term: Term,
     revision: Revision,
     cluster_time: ClusterTime,
     feature_level: FeatureLevel,
-    session_last: SessionId,
-    group_last: GroupId,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    sessions: OrdMap<SessionId, Arc<Session>>,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    nodes: OrdMap<NodeName, Arc<Node>>,
-    #[serde(deserialize_with = "crate::groups::stored::read")]
-    groups: GroupMap,
-    dedup: Dedup,
-    balance: Balance,
-    sweep: Sweep,
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
-    alarms: Alarms,
-    auth: AuthStore,
-    kv: KvStore,
-    granting_from: ClusterTime,
 }
 
-impl From<State> for Image {
-    fn from(state: State) -> Self {
-        let level4 = Level4::of(&state);
-        let (session_last, sessions, nodes, dedup) = state.sessions.into_parts();
-        let polls = state.groups.level3_part();
-        let (group_last, groups, balance, sweep, granting_from) = state.groups.into_parts();
-        let first = FirstImage {
-            applied_index: state.applied_index,
-            applied_term: state.applied_term,
-            revision: state.revision,
-            cluster_time: state.cluster_time,
-            feature_level: state.feature_level,
-            session_last,
-            group_last,
-            sessions,
-            nodes,
-            groups,
-            dedup,
-            balance,
-            sweep,
-            alarms: state.alarms,
-            auth: state.auth,
-            kv: state.kv,
-            granting_from,
-        };
-        Self {
-            first,
-            access: state.access,
-            members: state.members,
-            record: state.record,
-            operations: state.operations,
-            shards: state.shards,
-            polls,
-            overload: state.overload,
-            divergences: state.divergences,
-            level4,
+/// A stored state is a tuple whose length follows from its content. Postcard stores no length.
+const ELEMENTS_MAX: usize = usize::MAX;
+
+impl Serialize for State {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut to = to.serialize_tuple(ELEMENTS_MAX)?;
+        to.serialize_element(&Header {
+            applied_index: self.applied_index,
+            applied_term: self.applied_term,
+            revision: self.revision,
+            cluster_time: self.cluster_time,
+            feature_level: self.feature_level,
+        })?;
+        match self.has(Rule::SnapshotSections) {
+            true => sections::write(self, &mut to)?,
+            false => flat::write(self, &mut to)?,
         }
+        to.end()
     }
 }
 
-impl TryFrom<Image> for State {
-    type Error = ImageError;
-
-    fn try_from(image: Image) -> Result<Self, ImageError> {
-        let first = image.first;
-        let mut state = Self {
-            applied_index: first.applied_index,
-            applied_term: first.applied_term,
-            revision: first.revision,
-            cluster_time: first.cluster_time,
-            feature_level: first.feature_level,
-            identity: None,
-            sessions: SessionStore::from_parts((
-                first.session_last,
-                first.sessions,
-                first.nodes,
-                first.dedup,
-            )),
-            groups: GroupStore::from_parts((
-                first.group_last,
-                first.groups,
-                first.balance,
-                first.sweep,
-                first.granting_from,
-            )),
-            alarms: first.alarms,
-            auth: first.auth,
-            kv: first.kv,
-            access: image.access,
-            members: image.members,
-            record: image.record,
-            operations: image.operations,
-            shards: image.shards,
-            overload: image.overload,
-            divergences: image.divergences,
-            tree: Arc::default(),
-        };
-        state.groups.load_level3_part(image.polls);
-        image.level4.load(&mut state);
-        state.check_primary().map_err(ImageError)?;
-        state.group_writer().rebuild();
-        Arc::make_mut(&mut state.shards).rebuild_index();
-        Arc::make_mut(&mut state.operations).rebuild_index();
-        state.check_derived().map_err(ImageError)?;
-        Ok(state)
+impl<'de> Deserialize<'de> for State {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::load(from)?.map_err(D::Error::custom)
     }
+}
+
+struct StateVisitor;
+
+impl<'de> Visitor<'de> for StateVisitor {
+    type Value = Result<State, ImageError>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a stored state")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Self::Value, A::Error> {
+        let header: Header = next(&mut from)?;
+        let empty = State {
+            applied_index: header.applied_index,
+            applied_term: header.applied_term,
+            revision: header.revision,
+            cluster_time: header.cluster_time,
+            feature_level: header.feature_level,
+            ..State::new()
+        };
+        let read = match empty.has(Rule::SnapshotSections) {
+            true => sections::read(empty, &mut from)?,
+            false => flat::read(empty, &mut from)?,
+        };
+        Ok(read.and_then(|state| state.indexed().map_err(ImageError::Inconsistent)))
+    }
+}
+
+fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(from: &mut A) -> Result<T, A::Error> {
+    (from.next_element()?).ok_or_else(|| A::Error::custom("the stored state ends early"))
 }
 
 pub(crate) fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
@@ -263,6 +112,25 @@ pub(crate) fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Result<
 }
 
 impl State {
+    /// Reads a stored state. Unlike `deserialize`, it says why one is refused: postcard drops the
+    /// messages of custom errors.
+    ///
+    /// # Errors
+    /// The outer one if the bytes do not decode, the inner one if their content is refused.
+    pub fn load<'de, D: Deserializer<'de>>(from: D) -> Result<Result<Self, ImageError>, D::Error> {
+        from.deserialize_tuple(ELEMENTS_MAX, StateVisitor)
+    }
+
+    /// Checks a state that was just read, and builds its indexes.
+    fn indexed(mut self) -> Result<Self, String> {
+        self.check_primary()?;
+        self.group_writer().rebuild();
+        Arc::make_mut(&mut self.shards).rebuild_index();
+        Arc::make_mut(&mut self.operations).rebuild_index();
+        self.check_derived()?;
+        Ok(self)
+    }
+
     /// Asserts that the state is consistent, and that derived data match the groups. O(n).
     ///
     /// # Panics

@@ -6,7 +6,6 @@ mod parts;
 use std::sync::Arc;
 
 use quorate_types::{ClusterIdentity, ClusterTime, FeatureLevel, LogIndex, Revision, Term};
-use serde::{Deserialize, Serialize};
 
 use crate::access::AccessStore;
 use crate::apply::kv::Alarms;
@@ -20,7 +19,6 @@ use crate::operations::OperationStore;
 use crate::overload::Overload;
 use crate::sessions::SessionStore;
 use crate::shards::ShardStore;
-use crate::snapshot::Image;
 use crate::tree::TreeStore;
 
 /// The replicated state machine. Clones share structure and are cheap.
@@ -30,8 +28,7 @@ use crate::tree::TreeStore;
 /// - `revision`, `cluster_time` and the applied index never decrease.
 /// - `identity` never changes once it is set, not even by a restore.
 /// - A key's lease is a live session.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(try_from = "Image", into = "Image")]
+#[derive(Clone, Debug)]
 pub struct State {
     pub(crate) applied_index: LogIndex,
     pub(crate) applied_term: Term,

@@ -200,7 +200,7 @@ fn start_settling() -> Command {
 }
 
 /// The state of level 3, with a value in each part that level 4 adds.
-fn state() -> State {
+pub(crate) fn state() -> State {
     let mut state = level3::state();
     apply(&mut state, RAISE).unwrap();
     apply(&mut state, IDENTIFY).unwrap();

@@ -10,6 +10,7 @@ mod every_command;
 mod level2;
 mod level3;
 mod level4;
+mod level5;
 mod messages;
 mod states;
 mod values;
@@ -469,13 +470,15 @@ fn a_newer_format_says_so() {
 
 #[test]
 fn no_single_changed_byte_makes_a_decoder_panic() {
-    let snapshot = encode_snapshot(&meta(), &kept_state());
+    let mut state = kept_state();
+    let flat = encode_snapshot(&meta(), &state);
+    state.note_feature_level(FeatureLevel(5));
     let others = messages();
     let all = others
         .iter()
         .map(encode_peer)
         .chain(entries().into_iter().map(|entry| encode_entry(&entry)))
-        .chain([snapshot]);
+        .chain([flat, encode_snapshot(&meta(), &state)]);
     for bytes in all {
         for at in 0..bytes.len() {
             for value in [0x00, 0x01, 0x7f, 0x80, 0xff] {

@@ -40,6 +40,15 @@ pub(crate) struct Owners {
 }
 
 impl Owners {
+    /// Builds the index, which is not stored.
+    pub(super) fn indexed(mut self) -> Self {
+        let ages = self.by_name.iter();
+        self.by_age = ages
+            .map(|(name, owner)| (owner.used_at, name.clone()))
+            .collect();
+        self
+    }
+
     fn set(&mut self, name: Name, user: Principal, used_at: ClusterTime) {
         self.remove(&name);
         self.by_age.insert((used_at, name.clone()));
@@ -50,25 +59,6 @@ impl Owners {
         let owner = self.by_name.remove(name)?;
         self.by_age.remove(&(owner.used_at, name.clone()));
         Some(owner.user)
-    }
-}
-
-impl AccessStore {
-    /// What level 3 adds to a snapshot.
-    pub(crate) fn level3_part(&self) -> (&Owners, &super::approvals::Bases) {
-        (&self.owners, &self.bases)
-    }
-
-    pub(crate) fn load_level3_part(
-        &mut self,
-        (mut owners, bases): (Owners, super::approvals::Bases),
-    ) {
-        let ages = owners.by_name.iter();
-        owners.by_age = ages
-            .map(|(name, owner)| (owner.used_at, name.clone()))
-            .collect();
-        self.owners = owners;
-        self.bases = bases.into();
     }
 }
 

@@ -97,7 +97,7 @@ impl AuditCommand {
     pub(crate) fn apply(&self, record: &mut Arc<RecordStore>, cx: &mut Context<'_>) -> Outcome {
         match self {
             Self::Endorse(endorsed) => {
-                let keys = &mut Arc::make_mut(record).level3.keys;
+                let keys = &mut Arc::make_mut(record).keys;
                 keys.endorse(&endorsed.0, endorsed.1);
             }
             Self::Outages(outages) => {

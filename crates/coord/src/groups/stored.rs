@@ -1,4 +1,4 @@
-//! Groups in snapshots: their stored parts, the checks on loading, and what a restore voids.
+//! Groups in snapshots: their stored type, the checks on loading, and what a restore voids.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,51 +17,53 @@ use crate::groups::map::GroupMap;
 use crate::groups::spread::{Balance, Sweep};
 use crate::groups::trouble::Troubles;
 use crate::groups::turnover::Turnovers;
-use crate::groups::{GroupId, GroupReader, GroupStore, GroupWriter};
+use crate::groups::voters::PollMemories;
+use crate::groups::{Derived, GroupId, GroupReader, GroupStore, GroupWriter};
 use crate::snapshot::bounded;
 use crate::snapshot::ensure;
 
-/// The stored fields. The format interleaves them with those of the sessions.
-type Parts = (GroupId, GroupMap, Balance, Sweep, ClusterTime);
-
-/// What level 4 adds to a snapshot.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Level4Part {
-    turnovers: Turnovers,
-    troubles: Troubles,
+/// Version 1 of the section `groups`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct V1 {
+    pub(crate) last: GroupId,
+    pub(crate) by_id: GroupMap,
+    pub(crate) balance: Balance,
+    pub(crate) sweep: Sweep,
+    pub(crate) granting_from: ClusterTime,
+    pub(crate) polls: PollMemories,
+    pub(crate) turnovers: Turnovers,
+    pub(crate) troubles: Troubles,
 }
 
-impl GroupStore {
-    pub(crate) fn level4_part(&self) -> Level4Part {
-        Level4Part {
-            turnovers: self.turnovers.clone(),
-            troubles: self.troubles.clone(),
+impl From<&GroupStore> for V1 {
+    fn from(store: &GroupStore) -> Self {
+        Self {
+            last: store.last,
+            by_id: store.by_id.clone(),
+            balance: store.balance.clone(),
+            sweep: store.sweep.clone(),
+            granting_from: store.granting_from,
+            polls: store.polls.clone(),
+            turnovers: store.turnovers.clone(),
+            troubles: store.troubles.clone(),
         }
     }
+}
 
-    pub(crate) fn load_level4_part(&mut self, part: Level4Part) {
-        (self.turnovers, self.troubles) = (part.turnovers, part.troubles);
-    }
-
-    pub(crate) fn into_parts(self) -> Parts {
-        (
-            self.last,
-            self.by_id,
-            self.balance,
-            self.sweep,
-            self.granting_from,
-        )
-    }
-
-    /// The indexes are empty until [`GroupWriter::rebuild`].
-    pub(crate) fn from_parts((last, by_id, balance, sweep, granting_from): Parts) -> Self {
+impl From<V1> for GroupStore {
+    fn from(stored: V1) -> Self {
         Self {
-            last,
-            by_id,
-            balance,
-            sweep,
-            granting_from,
-            ..Self::default()
+            last: stored.last,
+            by_id: stored.by_id,
+            balance: stored.balance,
+            sweep: stored.sweep,
+            granting_from: stored.granting_from,
+            polls: stored.polls,
+            turnovers: stored.turnovers,
+            troubles: stored.troubles,
+            // Empty until `GroupWriter::rebuild`.
+            derived: Derived::default(),
+            alike: Alike::default(),
         }
     }
 }
@@ -84,16 +86,15 @@ impl<T: PartialEq> Shared<T> {
     }
 }
 
-/// Reads the groups. Those that are alike share what is equal again.
-pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Error> {
-    let (mut specs, mut configurations) = (Shared(BTreeMap::new()), Shared(BTreeMap::new()));
-    let mut share_configuration = |own: &mut Arc<ProposedConfiguration>| {
-        configurations.share(checksum(texts(own)), own);
-    };
-    let mut alike = Alike::default();
-    bounded::read(
-        from,
-        |groups: &mut GroupMap, id: GroupId, mut group: Group| {
+impl<'de> Deserialize<'de> for GroupMap {
+    /// Groups with equal specs, configurations or bodies share their memory again.
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let (mut specs, mut configurations) = (Shared(BTreeMap::new()), Shared(BTreeMap::new()));
+        let mut share_configuration = |own: &mut Arc<ProposedConfiguration>| {
+            configurations.share(checksum(texts(own)), own);
+        };
+        let mut alike = Alike::default();
+        bounded::read(from, |groups: &mut Self, id: GroupId, mut group: Group| {
             let mut body = Arc::unwrap_or_clone(group.body);
             let preferred = body.spec.prefer.iter().map(|(name, value)| (name, value));
             let labels = body.spec.require.iter().chain(preferred);
@@ -108,8 +109,8 @@ pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<GroupMap, D::Er
             body.fit();
             group.body = alike.share(body);
             groups.insert(id, Arc::new(group));
-        },
-    )
+        })
+    }
 }
 
 /// Measures a value, unless it equals the last one.

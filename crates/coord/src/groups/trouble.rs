@@ -44,7 +44,7 @@ impl Trouble {
 
 /// Most groups have no entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Troubles(
+pub(crate) struct Troubles(
     #[serde(deserialize_with = "crate::snapshot::bounded::map")] OrdMap<GroupId, Arc<Trouble>>,
 );
 

@@ -44,7 +44,7 @@ struct Turnover {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Turnovers(
+pub(crate) struct Turnovers(
     #[serde(deserialize_with = "crate::snapshot::bounded::map")] OrdMap<GroupId, Turnover>,
 );
 

@@ -114,15 +114,6 @@ pub(crate) struct PollMemories(
 );
 
 impl GroupStore {
-    /// What level 3 adds to a snapshot.
-    pub(crate) fn level3_part(&self) -> PollMemories {
-        self.polls.clone()
-    }
-
-    pub(crate) fn load_level3_part(&mut self, polls: PollMemories) {
-        self.polls = polls;
-    }
-
     pub(super) fn poll_memory(&self, id: GroupId) -> Option<&PollMemory> {
         self.polls.0.get(&id).map(Arc::as_ref)
     }

@@ -15,6 +15,32 @@ use super::{KeyValue, KvChange, KvStore};
 /// No real counter reaches this. A larger one in an image would overflow.
 const NUMBER_MAX: u64 = 1 << 62;
 
+/// Version 1 of the section `kv`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct V1 {
+    /// Stored as [`FIELDS`].
+    pub(crate) keys: KvStore,
+    pub(crate) own_compacted: u64,
+}
+
+impl From<&KvStore> for V1 {
+    fn from(store: &KvStore) -> Self {
+        Self {
+            keys: store.clone(),
+            own_compacted: store.own_compacted,
+        }
+    }
+}
+
+impl From<V1> for KvStore {
+    fn from(stored: V1) -> Self {
+        Self {
+            own_compacted: stored.own_compacted,
+            ..stored.keys
+        }
+    }
+}
+
 /// The stored fields. `base` is sorted by key.
 const FIELDS: &[&str] = &["revision", "compaction", "swept", "base", "log"];
 

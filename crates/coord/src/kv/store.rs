@@ -68,7 +68,7 @@ pub struct KvStore {
     pub(super) compaction: Option<u64>,
     /// The last compaction whose memory was freed.
     pub(super) swept: u64,
-    /// The changes of own keys before this revision were trimmed. Stored from feature level 3 on.
+    /// The changes of own keys before this revision were trimmed.
     pub(super) own_compacted: u64,
     pub(super) index: Index,
 }

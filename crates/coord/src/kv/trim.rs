@@ -44,14 +44,6 @@ impl KvStore {
         }
         self.own_compacted = self.own_compacted.max(before.min(self.revision));
     }
-
-    pub(crate) fn level3_part(&self) -> u64 {
-        self.own_compacted
-    }
-
-    pub(crate) fn load_level3_part(&mut self, own_compacted: u64) {
-        self.own_compacted = own_compacted;
-    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@ use imbl::ordmap::DiffItem;
 use quorate_types::{ClusterTime, NodeHealth, NodeName, Revision, SessionId};
 use serde::{Deserialize, Serialize};
 
+use crate::snapshot::bounded;
+
 /// Most agents that are remembered. Beyond that, the one that left first is forgotten.
 const KNOWN_AGENTS_MAX: usize = 10_000;
 
@@ -49,27 +51,43 @@ pub(crate) struct Doubt {
     pub(crate) old_session: Option<SessionId>,
 }
 
-/// Snapshots keep it inside the operations' store.
-///
 /// # Invariants
 /// - `known` and `doubts` are empty below feature level 3. Only known agents' nodes are in doubt.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentStore {
-    #[serde(deserialize_with = "crate::snapshot::bounded::map")]
     present: OrdMap<NodeName, Arc<Agent>>,
     /// The agents, also those that are away.
-    #[serde(skip)]
     known: OrdMap<NodeName, KnownAgent>,
     /// The nodes whose service must be heard before it counts.
-    #[serde(skip)]
     doubts: OrdMap<NodeName, Doubt>,
 }
 
-/// What level 3 adds to a snapshot.
+/// The agents in version 1 of the section `operations`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Level3Part {
-    known: Vec<(NodeName, KnownAgent)>,
-    doubts: Vec<(NodeName, Doubt)>,
+pub(crate) struct V1 {
+    pub(crate) present: bounded::Map<NodeName, Arc<Agent>>,
+    pub(crate) known: bounded::Map<NodeName, KnownAgent>,
+    pub(crate) doubts: bounded::Map<NodeName, Doubt>,
+}
+
+impl From<&AgentStore> for V1 {
+    fn from(store: &AgentStore) -> Self {
+        Self {
+            present: bounded::Map(store.present.clone()),
+            known: bounded::Map(store.known.clone()),
+            doubts: bounded::Map(store.doubts.clone()),
+        }
+    }
+}
+
+impl From<V1> for AgentStore {
+    fn from(stored: V1) -> Self {
+        Self {
+            present: stored.present.0,
+            known: stored.known.0,
+            doubts: stored.doubts.0,
+        }
+    }
 }
 
 impl AgentStore {
@@ -182,17 +200,5 @@ impl AgentStore {
     /// For a restore, which ends all agents' sessions.
     pub(crate) fn clear_present(&mut self) {
         self.present.clear();
-    }
-
-    pub(crate) fn level3_part(&self) -> Level3Part {
-        Level3Part {
-            known: self.known.clone().into_iter().collect(),
-            doubts: self.doubts.clone().into_iter().collect(),
-        }
-    }
-
-    pub(crate) fn load_level3_part(&mut self, part: Level3Part) {
-        self.known = part.known.into_iter().collect();
-        self.doubts = part.doubts.into_iter().collect();
     }
 }

@@ -1,22 +1,19 @@
-//! What feature levels 3 and 4 keep about operations. Released structs cannot grow, so a snapshot
-//! stores it after them.
+//! The progress of operations: their steps' histories, their pacing and their deadlines.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_types::{
-    ClusterTime, FencingToken, GroupName, NodeHealth, NodeName, OperationNumber, OperationPacing,
-    Revision, StepPlace, WallTime,
+    ClusterTime, FencingToken, NodeHealth, NodeName, OperationNumber, OperationPacing, Revision,
+    StepPlace, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::command::Envelope;
 use crate::context::Context;
 use crate::level::Rule;
-use crate::nodes::agents;
-use crate::operations::roll_call::RollCall;
 use crate::operations::scope::Scope;
-use crate::operations::{OperationReader, OperationStore, OperationWriter, StepPhase};
+use crate::operations::{OperationReader, OperationWriter, StepPhase};
 
 /// The history of one step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +50,7 @@ pub struct StepRecord {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationProgress {
     /// When it may take its next node.
+    #[serde(with = "crate::operations::stored::pacing")]
     pub pacing: OperationPacing,
     /// It ends once its running steps have.
     pub is_cancelled: bool,
@@ -70,11 +68,9 @@ pub struct OperationProgress {
     /// When a step last advanced, or an operator decided something.
     pub(super) advanced_at: ClusterTime,
     pub(super) finished_at: Option<ClusterTime>,
-    /// Nodes that must stay well, and until when. Stored with the parts of level 4.
-    #[serde(skip)]
+    /// Nodes that must stay well, and until when.
     pub(super) probations: BTreeMap<NodeName, ClusterTime>,
-    /// What it is confined to, if a team has started it. Stored with the parts of level 4.
-    #[serde(skip)]
+    /// What it is confined to, if a team has started it.
     pub(super) scope: Option<Arc<Scope>>,
 }
 
@@ -82,95 +78,6 @@ impl OperationProgress {
     /// When the delay after the last finished step ends.
     pub(super) fn rested_at(&self) -> Option<ClusterTime> {
         Some(self.finished_at?.plus_ms(self.pacing.delay_ms))
-    }
-}
-
-/// The stored form, in the order of the operations and their steps.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Level3Part {
-    operations: Vec<(OperationProgress, Vec<StepRecord>)>,
-    agents: agents::Level3Part,
-    clocks: (ClusterTime, WallTime),
-    barred: Vec<(NodeName, GroupName)>,
-}
-
-impl OperationStore {
-    pub(crate) fn level3_part(&self) -> Level3Part {
-        let operations = self.by_number.values().map(|operation| {
-            let records = operation.steps.iter().map(|step| step.record.clone());
-            (operation.progress.clone(), records.collect())
-        });
-        Level3Part {
-            operations: operations.collect(),
-            agents: self.agents.level3_part(),
-            clocks: self.clocks,
-            barred: self.barred.clone().into_iter().collect(),
-        }
-    }
-
-    pub(crate) fn load_level3_part(&mut self, part: Level3Part) -> Result<(), &'static str> {
-        let stored = part.operations.iter().map(|(_, records)| records.len());
-        let operations = self.by_number.values();
-        if !stored.eq(operations.map(|operation| operation.steps.len())) {
-            return Err("the records of steps do not match the operations");
-        }
-        for (operation, (progress, records)) in self.by_number.values_mut().zip(part.operations) {
-            if progress.canaries.last() >= Some(&(records.len() as u32)) {
-                return Err("a canary is no step");
-            }
-            let operation = Arc::make_mut(operation);
-            operation.progress = progress;
-            for (at, record) in records.into_iter().enumerate() {
-                operation.steps.edit(at).record = record;
-            }
-        }
-        self.agents.load_level3_part(part.agents);
-        self.clocks = part.clocks;
-        self.barred = part.barred.into_iter().collect();
-        Ok(())
-    }
-}
-
-/// What level 4 adds to each operation, in their order.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Level4Part(Vec<Level4Operation>);
-
-#[derive(Serialize, Deserialize)]
-struct Level4Operation {
-    settle_ms: u64,
-    probations: BTreeMap<NodeName, ClusterTime>,
-    scope: Option<Arc<Scope>>,
-    /// By the position of their step.
-    roll_calls: Vec<(usize, RollCall)>,
-}
-
-impl OperationStore {
-    pub(crate) fn level4_part(&self) -> Level4Part {
-        let operations = self.by_number.values().map(|operation| {
-            let (progress, steps) = (&operation.progress, operation.steps.under_way());
-            let roll_calls = steps.filter_map(|(at, step)| Some((at, step.roll_call.clone()?)));
-            Level4Operation {
-                settle_ms: progress.pacing.settle_ms,
-                probations: progress.probations.clone(),
-                scope: progress.scope.clone(),
-                roll_calls: roll_calls.collect(),
-            }
-        });
-        Level4Part(operations.collect())
-    }
-
-    pub(crate) fn load_level4_part(&mut self, part: Level4Part) {
-        for (operation, stored) in self.by_number.values_mut().zip(part.0) {
-            let operation = Arc::make_mut(operation);
-            let progress = &mut operation.progress;
-            progress.pacing.settle_ms = stored.settle_ms;
-            (progress.probations, progress.scope) = (stored.probations, stored.scope);
-            for (at, call) in stored.roll_calls {
-                if at < operation.steps.len() {
-                    operation.steps.edit(at).roll_call = Some(call);
-                }
-            }
-        }
     }
 }
 

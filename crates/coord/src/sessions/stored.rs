@@ -1,39 +1,50 @@
-//! Sessions in snapshots: their stored parts, the checks on loading, and what a restore ends.
+//! Sessions in snapshots: their stored type, the checks on loading, and what a restore ends.
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use quorate_types::{NodeAdmission, NodeName, SessionId};
+use serde::{Deserialize, Serialize};
 
 use crate::kv::KvStore;
 use crate::level::Now;
 use crate::sessions::dedup::Dedup;
 use crate::sessions::spec::LEASE_ID_MAX;
 use crate::sessions::{Load, Node, Session, SessionStore};
+use crate::snapshot::bounded;
 use crate::snapshot::ensure;
 
-/// The stored fields. The format interleaves them with those of the groups.
-type Parts = (
-    SessionId,
-    OrdMap<SessionId, Arc<Session>>,
-    OrdMap<NodeName, Arc<Node>>,
-    Dedup,
-);
+/// Version 1 of the section `sessions`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct V1 {
+    pub(crate) last: SessionId,
+    pub(crate) by_id: bounded::Map<SessionId, Arc<Session>>,
+    pub(crate) nodes: bounded::Map<NodeName, Arc<Node>>,
+    pub(crate) dedup: Dedup,
+}
 
-impl SessionStore {
-    pub(crate) fn into_parts(self) -> Parts {
-        (self.last, self.by_id, self.nodes, self.dedup)
-    }
-
-    pub(crate) fn from_parts((last, by_id, nodes, dedup): Parts) -> Self {
+impl From<&SessionStore> for V1 {
+    fn from(store: &SessionStore) -> Self {
         Self {
-            last,
-            by_id,
-            nodes,
-            dedup,
+            last: store.last,
+            by_id: bounded::Map(store.by_id.clone()),
+            nodes: bounded::Map(store.nodes.clone()),
+            dedup: store.dedup.clone(),
         }
     }
+}
 
+impl From<V1> for SessionStore {
+    fn from(stored: V1) -> Self {
+        Self {
+            last: stored.last,
+            by_id: stored.by_id.0,
+            nodes: stored.nodes.0,
+            dedup: stored.dedup,
+        }
+    }
+}
+
+impl SessionStore {
     /// Rebuilds the index of requests, and zeroes the nodes' loads for the groups to count again.
     pub(crate) fn reset_derived(&mut self) {
         self.dedup.rebuild();

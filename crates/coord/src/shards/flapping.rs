@@ -19,7 +19,7 @@ const LOSSES_MIN: u32 = 3;
 
 /// The sessions that a host has lost since it was last steady.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Losses {
+pub(crate) struct Losses {
     count: u32,
     first: ClusterTime,
     last: ClusterTime,

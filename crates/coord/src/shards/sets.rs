@@ -79,7 +79,7 @@ impl Membership {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SetStore {
+pub(crate) struct SetStore {
     /// The sets of shards that have replica sets, each with the seed of its shards' ids.
     #[serde(deserialize_with = "bounded::map")]
     pub(super) seeds: OrdMap<GroupName, u64>,

@@ -10,7 +10,18 @@ use std::marker::PhantomData;
 use imbl::{OrdMap, OrdSet};
 use litemap::LiteMap;
 use serde::de::{MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// A map that is read by [`map`].
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Map<K: Ord + Clone, V: Clone>(
+    #[serde(
+        deserialize_with = "map",
+        bound(deserialize = "K: Deserialize<'de>, V: Deserialize<'de>")
+    )]
+    pub(crate) OrdMap<K, V>,
+);
 
 struct Entries<M, K, V, F> {
     insert: F,

@@ -10,7 +10,6 @@ use std::fmt::Display;
 
 use serde::ser::{self, Serialize};
 
-use crate::snapshot::Image;
 use crate::state::State;
 
 impl State {
@@ -18,8 +17,7 @@ impl State {
     #[must_use]
     pub fn digest(&self) -> u64 {
         let mut hasher = Hasher(0xcbf2_9ce4_8422_2325);
-        Image::from(self.clone())
-            .serialize(&mut hasher)
+        self.serialize(&mut hasher)
             .expect("hashing fails on nothing that the image holds");
         hasher.0
     }

@@ -54,13 +54,27 @@ enum Rule {
     AtMost(u64),
 }
 
+/// Names for the row in which the model's states are stored (`snapshot/flat.rs` of `coord`).
+const STATE_FIELDS: [&str; 13] = [
+    "header",
+    "session_last",
+    "group_last",
+    "sessions",
+    "nodes",
+    "groups",
+    "dedup",
+    "balance",
+    "sweep",
+    "alarms",
+    "auth",
+    "kv",
+    "granting_from",
+];
+
 fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
     match (of, field) {
-        (
-            "FirstImage",
-            "applied_index" | "applied_term" | "revision" | "cluster_time" | "session_last"
-            | "group_last" | "kv",
-        )
+        ("Header", "applied_index" | "applied_term" | "revision" | "cluster_time")
+        | ("State", "session_last" | "group_last" | "kv")
         | ("SessionKey" | "GroupKey", "created")
         | ("TenureId", "incarnation")
         | ("TenureId" | "Predecessor", "number")
@@ -68,12 +82,12 @@ fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
         | ("GroupBody", "spec_revision" | "number_last" | "token_last" | "history")
         | ("Contender" | "Pending", "since")
         | ("Tenure", "number" | "token" | "won_by" | "granted_at") => Rule::Drop,
-        ("FirstImage", "sessions")
+        ("State", "sessions")
         | ("GroupBody", "contenders")
         | ("Tenure", "holder" | "asked" | "reports")
         | ("Node" | "Successor" | "FaultReport", "session")
         | ("SessionKey", "id") => Rule::Session,
-        ("FirstImage", "groups") | ("Group", "id") | ("Sweep", "cursor") => Rule::Group,
+        ("State", "groups") | ("Group", "id") | ("Sweep", "cursor") => Rule::Group,
         ("Balance", "cursor") => Rule::Cursor,
         ("GroupBody", "calm_until" | "wake")
         | ("Tenure", "deadline")
@@ -100,6 +114,7 @@ pub fn hash_state(state: &State, scale: &Scale, hash: &mut Hash128) {
         groups: Vec::new(),
         now: state.cluster_time().0,
         rule: Rule::AsIs,
+        has_begun: false,
         is_in_groups: false,
     };
     state
@@ -147,6 +162,8 @@ struct Canon<'a> {
     now: u64,
     /// The rule for numbers at this place.
     rule: Rule,
+    /// Whether the walk has entered the outermost tuple, which is the state.
+    has_begun: bool,
     /// Whether the walk is inside the image's groups.
     is_in_groups: bool,
 }
@@ -276,7 +293,8 @@ impl<'b, 'a> ser::Serializer for &'b mut Canon<'a> {
         Ok(Parts::new(self, ""))
     }
     fn serialize_tuple(self, _: usize) -> Result<Self::SerializeTuple, HashError> {
-        Ok(Parts::new(self, ""))
+        let is_inner = std::mem::replace(&mut self.has_begun, true);
+        Ok(Parts::new(self, if is_inner { "" } else { "State" }))
     }
     fn serialize_tuple_struct(
         self,
@@ -324,6 +342,10 @@ impl<'b, 'a> Parts<'b, 'a> {
     }
 
     fn element<T: Serialize + ?Sized>(&mut self, v: &T) -> Hashed {
+        if self.of == "State" {
+            self.at += 1;
+            return self.field(STATE_FIELDS[self.at as usize - 1], v);
+        }
         let rule = match self.canon.rule {
             Rule::Cursor if self.at == 0 => Rule::Session,
             Rule::Cursor => Rule::Group,
@@ -334,7 +356,7 @@ impl<'b, 'a> Parts<'b, 'a> {
     }
 
     fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, v: &T) -> Hashed {
-        if self.of == "FirstImage" {
+        if self.of == "State" {
             self.canon.is_in_groups = name == "groups";
         }
         match rule(self.of, name, self.canon.scale) {
@@ -391,5 +413,30 @@ impl ser::SerializeMap for Parts<'_, '_> {
     }
     fn end(self) -> Hashed {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::{LogIndex, Term};
+
+    use super::*;
+
+    /// If the rules stop matching the stored form, the model check never ends.
+    #[test]
+    fn the_applied_index_does_not_count() {
+        let scale = Scale {
+            minimum_tenure_ms: 1,
+            depose_window_ms: 1,
+            failures_max: 1,
+        };
+        let fingerprint = |state: &State| {
+            let mut hash = Hash128::default();
+            hash_state(state, &scale, &mut hash);
+            hash.finish128()
+        };
+        let mut later = State::new();
+        later.note_applied(LogIndex(1), Term(1));
+        assert_eq!(fingerprint(&later), fingerprint(&State::new()));
     }
 }
