@@ -19,6 +19,7 @@ pub(crate) mod loss;
 pub(crate) mod map;
 mod orders;
 mod poll;
+mod rank;
 pub(crate) mod rare;
 mod releases;
 pub(crate) mod replacement;

@@ -204,11 +204,11 @@ impl State {
         self.roles().check_owner(&name, caller)?;
         let session = offer.session.id;
         (self.lease_or_node_session(session)).ok_or(Rejection::UnknownSession { session })?;
-        let was_failing = self.group_reader().is_failing(offer.node);
+        let was_failing = self.nodes().is_failing(offer.node);
         if self.operation_writer().take_offer(cx, offer)? {
             self.claim_name(name, caller);
         }
-        if self.group_reader().is_failing(offer.node) != was_failing {
+        if self.nodes().is_failing(offer.node) != was_failing {
             self.group_writer().reconsider_holder(cx, offer.node);
         }
         done()

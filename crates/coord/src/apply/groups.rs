@@ -23,7 +23,7 @@ impl State {
     /// For a raise of the level: an agent reports a failure only when it begins.
     pub(super) fn reconsider_failing_holders(&mut self, cx: &mut Context<'_>) {
         let nodes = self.operations.agents().known().map(|(node, _)| node);
-        let failing = nodes.filter(|node| self.group_reader().is_failing(node));
+        let failing = nodes.filter(|node| self.nodes().is_failing(node));
         for node in failing.cloned().collect::<Vec<_>>() {
             self.group_writer().reconsider_holder(cx, &node);
         }

@@ -1,8 +1,7 @@
 //! Elects a group's leader, as a pure function of a [`Contest`].
 //!
-//! Among the eligible contenders (`eligibility`), the healthiest win. Of those it takes the best
-//! by, in this order: an operator's order that names it, priority, locality, load, rendezvous hash.
-//! Positions filter contenders before all that; see `verdict`.
+//! Among the eligible contenders (`eligibility`), the best by `rank` wins. Positions filter
+//! contenders before that; see `verdict`.
 
 use std::cell::OnceCell;
 use std::cmp::Ordering;
@@ -12,9 +11,9 @@ use quorate_types::{ClusterTime, GroupName, NodeName, SessionId, stable_hash};
 use crate::groups::GroupReader;
 use crate::groups::eligibility::{ContenderFacts, Purpose};
 use crate::groups::group::{Cooldown, Criterion, Group, Successor};
+use crate::groups::rank::Rank;
 use crate::level::{Now, Rule};
 use crate::nodes::facts::Condition;
-use crate::sessions::Node;
 
 /// The winner of an election, and the criterion that decided.
 pub(crate) type Elected = (Bid, Criterion);
@@ -52,33 +51,15 @@ impl<'a> GroupReader<'a> {
 pub(crate) struct Bid {
     pub(crate) session: SessionId,
     pub(crate) node: NodeName,
-    pub(crate) priority: i32,
-    pub(crate) locality: u64,
-    /// The node's load including this group, and its weight. Their quotient is compared.
-    load: u64,
-    weight: u32,
-    /// Computed when all else is equal.
+    pub(super) rank: Rank,
+    /// Computed when the ranks are equal.
     hash: OnceCell<u64>,
-    ordered: bool,
-    /// Loses to any other eligible contender in equal or better condition.
-    pub(crate) last: bool,
-    /// Compared before all other criteria, even an order: the node may have failed since.
-    pub(crate) condition: Condition,
 }
 
 impl Bid {
     /// Whether this bid for a group is better than another (`Greater`), and by which criterion.
     pub(crate) fn compare(&self, other: &Self, group: &GroupName) -> (Ordering, Criterion) {
-        let load = u128::from(self.load) * u128::from(other.weight);
-        let other_load = u128::from(other.load) * u128::from(self.weight);
-        let steps = [
-            (self.ordered.cmp(&other.ordered), Criterion::Ordered),
-            (self.priority.cmp(&other.priority), Criterion::Priority),
-            (self.locality.cmp(&other.locality), Criterion::Locality),
-            (other_load.cmp(&load), Criterion::Load),
-        ];
-        let decided = steps.into_iter().find(|(ordering, _)| ordering.is_ne());
-        decided.unwrap_or_else(|| {
+        self.rank.compare(&other.rank).unwrap_or_else(|| {
             let hashes = self.hash(group).cmp(&other.hash(group));
             let ordering = hashes.then_with(|| other.node.cmp(&self.node));
             (ordering, Criterion::Hash)
@@ -96,29 +77,12 @@ impl Bid {
             ready: None,
         }
     }
-
-    /// Whether an operator's order names this contender.
-    pub(super) fn is_ordered(&self) -> bool {
-        self.ordered
-    }
-
-    /// Whether its priority and locality are at least the other's.
-    pub(super) fn is_ranked_at_least(&self, other: &Self) -> bool {
-        (self.priority, self.locality) >= (other.priority, other.locality)
-    }
 }
 
 fn hash(group: &GroupName, node: &NodeName) -> u64 {
     // The separator is a control character, which names cannot contain.
     let separated = group.as_str().bytes().chain([0]);
     stable_hash(separated.chain(node.as_str().bytes()))
-}
-
-/// A bit for each preferred label that the node has. The most important label is the highest bit.
-fn locality(group: &Group, node: &Node) -> u64 {
-    group.spec.prefer.iter().fold(0, |bits, (key, value)| {
-        bits << 1 | u64::from(node.spec.labels.get(key) == Some(value))
-    })
 }
 
 impl<'a> Contest<'a> {
@@ -142,13 +106,13 @@ impl<'a> Contest<'a> {
     /// A contender's bid, if it qualifies for the purpose.
     pub(super) fn bid(&self, session: SessionId, purpose: Purpose) -> Option<Bid> {
         let facts = self.facts(session).filter(|facts| facts.may(purpose))?;
-        Some(self.rank(facts, purpose))
+        Some(self.bid_of(facts, purpose))
     }
 
     /// The bids of all contenders that qualify for the purpose.
     pub(super) fn bids(&self, purpose: Purpose) -> Vec<Bid> {
         let eligible = self.contenders.iter().filter(|facts| facts.may(purpose));
-        eligible.map(|facts| self.rank(facts, purpose)).collect()
+        eligible.map(|facts| self.bid_of(facts, purpose)).collect()
     }
 
     /// The bids for a vacant group.
@@ -159,43 +123,27 @@ impl<'a> Contest<'a> {
 
     /// The holder's bid for its own group, whose load is counted once.
     pub(super) fn holder_bid(&self) -> Option<Bid> {
-        let mut bid = self.rank(self.facts(self.group.holder()?)?, Purpose::Stand);
-        bid.load = bid.load.saturating_sub(u64::from(self.group.spec.weight));
+        let mut bid = self.bid_of(self.facts(self.group.holder()?)?, Purpose::Stand);
+        bid.rank.load = bid
+            .rank
+            .load
+            .saturating_sub(u64::from(self.group.spec.weight));
         Some(bid)
     }
 
-    fn rank(&self, facts: &ContenderFacts<'_>, purpose: Purpose) -> Bid {
-        let (group, node) = (self.group, facts.node);
-        let ordered = matches!(purpose, Purpose::Lead { .. }) && facts.is_ordered();
-        let leaving = group.pending_from();
-        let last = match purpose {
-            Purpose::Lead { .. } => {
-                !ordered && (facts.held_last() || leaving == Some(facts.name()))
-            }
-            Purpose::LeadWithOnlyCopy | Purpose::Return => !facts.is_in_reserve(),
-            _ => false,
-        };
-        let condition = if ordered {
-            facts.health.condition
-        } else if facts.replica.is_some_and(|replica| replica.is_unsteady) {
-            Condition::Failing
-        } else if self.is_unready(facts) {
-            facts.health.condition.min(Condition::Unready)
-        } else {
-            facts.health.condition
-        };
+    fn bid_of(&self, facts: &ContenderFacts<'_>, purpose: Purpose) -> Bid {
         Bid {
             session: facts.session,
             node: facts.name().clone(),
-            priority: facts.contender.priority,
-            locality: locality(group, node),
-            load: node.load.weight + node.load.incoming_weight + u64::from(group.spec.weight),
-            weight: node.spec.weight,
+            rank: Rank::of(facts, purpose, self.is_unready(facts)),
             hash: OnceCell::new(),
-            ordered,
-            last,
-            condition,
         }
+    }
+
+    /// The rank of a node's contender, whether or not it is eligible.
+    pub(crate) fn rank_on(&self, node: &NodeName) -> Option<Rank> {
+        let facts = self.contenders.iter().find(|facts| facts.name() == node)?;
+        Some(self.bid_of(facts, Purpose::Stand).rank)
     }
 
     /// The next leader of a vacant group, if positions do not count.
@@ -217,10 +165,10 @@ impl<'a> Contest<'a> {
             return usual;
         }
         // 1. Another healthy contender, if only the best one is in doubt.
-        let condition = usual.as_ref().map(|(bid, _)| bid.condition);
+        let condition = usual.as_ref().map(|(bid, _)| bid.rank.condition);
         if condition == Some(Condition::Well) {
             let mut bids = self.bids_to_lead();
-            bids.retain(|bid| !bid.last && self.is_sound(bid));
+            bids.retain(|bid| !bid.rank.is_last_choice && self.is_sound(bid));
             if !bids.is_empty() {
                 return best(bids, name);
             }
@@ -228,7 +176,7 @@ impl<'a> Contest<'a> {
         // 2. A healthier contender that only a step excludes.
         let prepares = self.group.spec.readiness;
         let mut reserve = self.bids(Purpose::LastResort { prepares });
-        reserve.retain(|bid| is_fresh(bid.session) && Some(bid.condition) > condition);
+        reserve.retain(|bid| is_fresh(bid.session) && Some(bid.rank.condition) > condition);
         let other = best(reserve, name).or(usual);
         if is_sound(&other) {
             return other;
@@ -238,7 +186,7 @@ impl<'a> Contest<'a> {
         let back = back.filter(|bid| is_fresh(bid.session) && self.may(bid, Purpose::BeIntact));
         match back.map(|bid| (bid, Criterion::Only)).or(other.clone()) {
             Some((bid, _)) if self.would_replace_good_data(&bid) => {
-                other.filter(|(bid, _)| bid.condition > Condition::Unknown)
+                other.filter(|(bid, _)| bid.rank.condition > Condition::Unknown)
             }
             elected => elected,
         }
@@ -246,7 +194,7 @@ impl<'a> Contest<'a> {
 
     /// An election that ends a handover demands what the handover did. A poll's answer is enough.
     fn is_sound(&self, bid: &Bid) -> bool {
-        bid.condition == Condition::Well
+        bid.rank.condition == Condition::Well
             && (self.is_polled() || self.returning_holder(bid).is_none())
     }
 
@@ -297,15 +245,14 @@ impl<'a> Contest<'a> {
 
 /// The best bid for a group, and the criterion that decided.
 pub(super) fn best(mut bids: Vec<Bid>, group: &GroupName) -> Option<Elected> {
-    let rank = |bid: &Bid| (bid.condition, !bid.last);
-    let highest = bids.iter().map(rank).max()?;
-    bids.retain(|bid| rank(bid) == highest);
+    let highest = bids.iter().map(|bid| bid.rank.tier()).max()?;
+    bids.retain(|bid| bid.rank.tier() == highest);
     // The comparison is reversed, so the minimum is the best bid.
     let winner = (0..bids.len()).min_by(|&a, &b| bids[b].compare(&bids[a], group).0)?;
     let winner = bids.swap_remove(winner);
     // The last criterion that was needed against any other contender.
     let needed = bids.iter().map(|other| winner.compare(other, group).1);
-    let decided = match winner.ordered {
+    let decided = match winner.rank.is_ordered {
         true => Criterion::Ordered,
         false => needed.max().unwrap_or(Criterion::Only),
     };

@@ -3,7 +3,7 @@
 //! [`GroupReader::contender`] gathers the facts about a contender, and [`ContenderFacts::obstacle`]
 //! returns the first obstacle in the purpose's row. To change who is eligible, change a row.
 //!
-//! Deliberately absent: which of the eligible contenders wins (`elect`).
+//! Deliberately absent: which of the eligible contenders wins (`rank`).
 
 use quorate_types::{ClusterTime, NodeAdmission, NodeName, SessionId};
 
@@ -50,6 +50,8 @@ pub(crate) enum Purpose {
     AnswerAsLeader,
     /// To be expected to answer the poll after the leader's release.
     AnswerAsFollower,
+    /// To have its answer kept in a replica set's first poll, which makes it the only member.
+    Found,
 }
 
 /// Why a contender does not qualify for a purpose.
@@ -128,6 +130,7 @@ impl Purpose {
             // the leader is no reason to keep it.
             AnswerAsLeader      => (None, &[Failing]),
             AnswerAsFollower    => (None, &[Unwell]),
+            Found               => (None, &[Restarting]),
         }
     }
 
@@ -151,7 +154,7 @@ pub(crate) struct ContenderFacts<'a> {
     /// Its copy's part in the replica set, if the group has one.
     pub(super) replica: Option<ReplicaFacts>,
     /// When a handover to it failed, if that was lately.
-    pub(crate) failed_at: Option<ClusterTime>,
+    pub(super) failed_at: Option<ClusterTime>,
     now: ClusterTime,
     is_revoked: bool,
     has_role: bool,

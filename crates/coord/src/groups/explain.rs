@@ -229,7 +229,7 @@ fn exclusion(facts: &ContenderFacts<'_>, obstacle: Obstacle, now: Now) -> Option
 }
 
 fn judged(group: &Group, bid: &Bid, holder: Option<&Bid>) -> Option<Exclusion> {
-    if bid.last {
+    if bid.rank.is_last_choice {
         return Some(Exclusion::HeldLast);
     }
     if group.successor().is_some_and(|s| s.session == bid.session) {

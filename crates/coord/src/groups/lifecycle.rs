@@ -443,7 +443,7 @@ impl GroupWriter<'_> {
         if is_left
             && group.token_last.0 < self.now.revision_next().0
             && best(self.reader().contest(group).followers(), &group.key.name)
-                .is_some_and(|(bid, _)| !bid.last)
+                .is_some_and(|(bid, _)| !bid.rank.is_last_choice)
             && !(self.now.has(Rule::TransferAwaitsSuccessor) && self.reader().has_agents(group))
         {
             self.end_tenure(cx, id, Cause::Ordered, None);

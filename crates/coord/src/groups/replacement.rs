@@ -8,8 +8,6 @@ use crate::groups::eligibility::Purpose;
 use crate::groups::group::{Group, PendingKind};
 use crate::groups::tally::Electorate;
 use crate::groups::{GroupId, GroupReader, GroupWriter};
-use crate::level::Rule;
-use crate::nodes::facts::Condition;
 
 /// A holder is sick once its health command has failed for this long: five checks by default.
 const FAILING_MS: u64 = 10_000;
@@ -41,16 +39,8 @@ impl GroupReader<'_> {
         }
     }
 
-    /// Whether a node's health command fails, at a level that acts on that. The last result of an
-    /// agent that is gone may be outdated.
-    pub(crate) fn is_failing(&self, node: &NodeName) -> bool {
-        self.now.has(Rule::SickHoldersAreReplaced)
-            && self.nodes.agents.present_on(node).is_some()
-            && self.nodes.facts(node).condition == Condition::Failing
-    }
-
     pub(super) fn has_failing_holder(&self, group: &Group) -> bool {
-        (group.holder_node()).is_some_and(|node| self.is_failing(node))
+        (group.holder_node()).is_some_and(|node| self.nodes.is_failing(node))
     }
 
     /// Whether the holder's health command has failed for long enough. A migration may well make it

@@ -113,7 +113,7 @@ impl GroupWriter<'_> {
             && let Some(session) = self.sessions.live(key)
             && let Some(node) = &session.node
             && self.reader().may_answer_for(id, node, key.id, answer.data)
-            && !self.reader().may_be_wiped_founder(id, node)
+            && !self.reader().may_be_wiped_founder(id, key.id)
             && (self.report_polled(cx, id, key, Position(answer.position.offset))).is_ok()
         {
             let memory = self.groups.poll_memory_mut(id);

@@ -216,9 +216,9 @@ impl GroupReader<'_> {
         let mut bids = contest.followers();
         bids.retain(|bid| {
             let receiver = expected(self.sessions.filed_node(&bid.node));
-            bid.condition == Condition::Well
+            bid.rank.condition == Condition::Well
                 && contest.may(bid, Purpose::CatchUp)
-                && bid.is_ranked_at_least(&holder)
+                && bid.rank.is_at_least(&holder.rank)
                 && evens_out(donor, receiver, moved)
         });
         match contest.best_successor(bids) {

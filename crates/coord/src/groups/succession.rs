@@ -20,29 +20,23 @@ impl Contest<'_> {
         let holder = self.group.holder().and_then(|holder| self.facts(holder));
         if let Some(holder) = holder.filter(|_| !self.group.holder_withdraws()) {
             // Once chosen, an unready successor is no reason to pass over the other contenders.
-            bids.retain(|bid| bid.condition != Condition::Unready && self.may_succeed(holder, bid));
+            bids.retain(|bid| {
+                bid.rank.condition != Condition::Unready && self.may_succeed(holder, bid)
+            });
         }
         self.best_successor(bids)
     }
 
-    /// The best of these bids. Of healthy contenders only those count that are likeliest to catch
-    /// up: first they must not lag, and if all have failed, it is the turn of the earliest.
+    /// The best of these bids. Of healthy contenders only those likeliest to catch up count.
     pub(super) fn best_successor(&self, mut bids: Vec<Bid>) -> Option<Bid> {
-        let doubt = |bid: &Bid| {
-            let facts = self.facts(bid.session).filter(|_| !bid.is_ordered())?;
-            let is_well = facts.health.condition == Condition::Well;
-            is_well.then(|| (!facts.may(Purpose::CatchUp), facts.failed_at))
-        };
-        let least = bids.iter().filter_map(doubt).min();
-        bids.retain(|bid| doubt(bid) <= least);
+        let least = bids.iter().filter_map(|bid| bid.rank.doubt()).min();
+        bids.retain(|bid| bid.rank.doubt() <= least);
         best(bids, &self.group.key.name).map(|(bid, _)| bid)
     }
 
     /// Whether a handover would go to a successor that has not failed lately.
     pub(super) fn has_untried_successor(&self) -> bool {
-        let next = self.choose_successor();
-        let next = next.and_then(|bid| self.facts(bid.session));
-        next.is_some_and(|facts| facts.failed_at.is_none())
+        (self.choose_successor()).is_some_and(|bid| bid.rank.failed_at.is_none())
     }
 
     /// Whether the group may pass from one contender to another by a handover.
@@ -65,10 +59,10 @@ impl Contest<'_> {
 
     /// Whether an election would find a node in better condition than a successor.
     pub(super) fn has_healthier_than(&self, successor: &Bid) -> bool {
-        successor.condition < Condition::Well
+        successor.rank.condition < Condition::Well
             && self
                 .elect()
-                .is_some_and(|(bid, _)| bid.condition > successor.condition)
+                .is_some_and(|(bid, _)| bid.rank.condition > successor.rank.condition)
     }
 
     /// The best contender whose priority is above the holder's, if it can take over.
@@ -76,8 +70,8 @@ impl Contest<'_> {
         let priority = self.facts(self.group.holder()?)?.contender.priority;
         let mut bids = self.followers();
         bids.retain(|bid| {
-            bid.priority > priority
-                && bid.condition != Condition::Unready
+            bid.rank.priority > priority
+                && bid.rank.condition != Condition::Unready
                 && self.may(bid, Purpose::Succeed)
         });
         self.best_successor(bids)

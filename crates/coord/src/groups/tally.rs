@@ -6,6 +6,7 @@ use quorate_types::{
     Revision, SessionId,
 };
 
+use crate::groups::eligibility::Purpose;
 use crate::groups::group::Group;
 use crate::groups::turnover::Origin;
 use crate::groups::voters::PollMemory;
@@ -310,13 +311,11 @@ impl<'a> GroupReader<'a> {
 
     /// Whether a step may be about to wipe a node that would be a new set's only member. Its answer
     /// must not be kept until that step has ended.
-    pub(super) fn may_be_wiped_founder(&self, id: GroupId, node: &NodeName) -> bool {
+    pub(super) fn may_be_wiped_founder(&self, id: GroupId, session: SessionId) -> bool {
+        let group = self.groups.by_id(id);
         self.now.has(Rule::RestartingFoundersAnswerLater)
-            && self.nodes.facts(node).steps().is_restarting
-            && matches!(
-                self.electorate(self.groups.by_id(id)),
-                Electorate::Founders(_)
-            )
+            && (self.contender(group, session)).is_some_and(|facts| !facts.may(Purpose::Found))
+            && matches!(self.electorate(group), Electorate::Founders(_))
     }
 
     /// Whether a session may answer a group's poll for this copy.

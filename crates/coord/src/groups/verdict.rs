@@ -41,7 +41,7 @@ impl<'a> GroupReader<'a> {
     /// The last leader, if its health command fails. It may never answer, though its session lives.
     pub(super) fn failing_last_holder(&self, group: &'a Group) -> Option<&'a NodeName> {
         let last = group.holder_last.as_ref();
-        last.filter(|node| self.is_failing(node))
+        last.filter(|node| self.nodes.is_failing(node))
     }
 
     fn is_unwanted(&self, group: &Group, node: &NodeName) -> bool {
@@ -249,21 +249,23 @@ impl Contest<'_> {
         // The old holder is a last resort only after a release at a known position: a contender
         // that has reached it lacks nothing. After any other end the old holder may have
         // acknowledged data that nobody else has.
-        let pool: Vec<_> = if is_complete && bids.iter().any(|bid| !bid.last) {
-            bids.into_iter().filter(|bid| !bid.last).collect()
+        let pool: Vec<_> = if is_complete && bids.iter().any(|bid| !bid.rank.is_last_choice) {
+            bids.into_iter()
+                .filter(|bid| !bid.rank.is_last_choice)
+                .collect()
         } else {
             // A node that is to hand over must lose ties, or it would be asked again for ever.
             let leaving = group
                 .pending_from()
                 .filter(|_| self.now.has(Rule::LeavingNodeLosesTies));
             for bid in &mut bids {
-                bid.last &= Some(&bid.node) == leaving;
+                bid.rank.is_last_choice &= Some(&bid.node) == leaving;
             }
             bids
         };
         // An ordered transfer may name any contender that has reached the released position, if no
         // data go beyond it.
-        if let Some(named) = pool.iter().find(|bid| is_complete && bid.is_ordered()) {
+        if let Some(named) = pool.iter().find(|bid| is_complete && bid.rank.is_ordered) {
             return Some((named.clone(), Criterion::Ordered));
         }
         // Positions count before limits and cool-downs (protocol, section 4): a contender whose

@@ -72,6 +72,14 @@ impl NodeFacts<'_> {
 }
 
 impl<'a> Nodes<'a> {
+    /// Whether a node's health command fails, at a level that acts on that. The last result of an
+    /// agent that is gone may be outdated.
+    pub(crate) fn is_failing(&self, name: &NodeName) -> bool {
+        self.agents.present_on(name).is_some()
+            && self.roles.now.has(Rule::SickHoldersAreReplaced)
+            && self.facts(name).condition == Condition::Failing
+    }
+
     pub(crate) fn facts(&self, name: &'a NodeName) -> NodeFacts<'a> {
         let known = self.agents.known_on(name);
         let passes_health = known.is_some_and(|known| {

@@ -6,7 +6,6 @@ use quorate_types::{ClusterTime, NodeName};
 use crate::draft::Draft;
 use crate::groups::GroupId;
 use crate::groups::shard_facts::ShardFacts;
-use crate::nodes::facts::Condition;
 use crate::shards::actions::ShardAction;
 use crate::shards::changes::SetStep;
 use crate::shards::handles::ShardTrial;
@@ -157,18 +156,13 @@ fn hand_over(draft: &mut Draft<ShardTrial<'_>>, reader: ShardReader<'_>, id: Gro
     if group.calm_until > reader.now.time {
         return draft.wake_by(group.calm_until);
     }
-    let mut heirs: Vec<_> = shard.wanted().collect();
-    let sessions = draft.trial.reader().sessions;
-    heirs.sort_by_key(|node| {
-        let load = sessions.node(node).map(|node| node.load);
-        let weight = load.map(|load| load.weight + load.incoming_weight);
-        let is_ailing = reader.shards.is_unsteady(reader.now, node)
-            || reader.nodes.facts(node).condition == Condition::Failing;
-        let facts = reader.group_reader().contender_on(group, node);
-        (is_ailing, facts.and_then(|facts| facts.failed_at), weight)
-    });
-    for heir in heirs {
-        if propose(draft, reader, id, SetStep::HandOver(heir.clone())) {
+    // The trial's loads include the handovers that this plan has proposed already.
+    let contest = draft.trial.reader().group_reader().contest(group);
+    let ranked = (shard.wanted()).filter_map(|node| Some((node, contest.rank_on(node)?)));
+    let mut successors: Vec<_> = ranked.collect();
+    successors.sort_by_key(|(_, rank)| rank.relief());
+    for (node, _) in successors {
+        if propose(draft, reader, id, SetStep::HandOver(node.clone())) {
             return;
         }
     }
