@@ -1,6 +1,6 @@
 //! Replays logs of the simulator and the fuzz generator, to pin a released feature level.
 //!
-//! `golden/level3/` holds logs with hashes of what release 0.3.0 made of them: each entry's
+//! `golden/levelN/` holds logs with hashes of what that level's release made of them: each entry's
 //! outcome, events and audit items, and at checkpoints the state's digest, the plans and the
 //! answers to queries. Some logs begin at an older level.
 //!
@@ -43,18 +43,28 @@ fn replay(recording: &Recording) {
     results.finish();
 }
 
-/// `REPLAY_LOG=NAME` replays only that log.
 #[test]
 fn level_3_logs_give_the_released_results() {
-    let files = files_in(&folder_of(3));
+    replay_level(3);
+}
+
+#[test]
+fn level_4_logs_give_the_released_results() {
+    replay_level(4);
+}
+
+/// `REPLAY_LOG=NAME` replays only that log.
+fn replay_level(level: u32) {
+    let files = files_in(&folder_of(level));
     let mut recordings: Vec<_> = files
         .iter()
         .flat_map(|file| recording::read(file))
         .collect();
+    assert!(!recordings.is_empty(), "no log to replay");
     if let Ok(name) = std::env::var("REPLAY_LOG") {
         recordings.retain(|recording| recording.name == name);
+        println!("level {level} has {} logs of that name", recordings.len());
     }
-    assert!(!recordings.is_empty(), "no log to replay");
     // Short logs come first: they fail sooner, and are easier to read.
     recordings.sort_by_key(|recording| std::cmp::Reverse(recording.steps.len()));
     let queue = Mutex::new(recordings);
