@@ -116,7 +116,7 @@ impl World {
                     0 => Happening::PeerLevel { peer, level: None },
                     1 => Happening::PeerLevel {
                         peer,
-                        level: Some(quorate_coord::FEATURE_LEVEL_FIRST),
+                        level: Some(quorate_coord::FEATURE_LEVEL_MIN),
                     },
                     2 => Happening::PeerLevel {
                         peer,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_consensus::{Body, Entry, LogPosition, Output as Order, SnapshotMeta};
-use quorate_coord::{Command, Envelope, Event, Outcome, RequestKey, State};
+use quorate_coord::{Command, Envelope, Event, FEATURE_LEVEL_MIN, Outcome, RequestKey, State};
 use quorate_types::{ClusterTime, LogIndex, Payload as _, Time, TraceId, WallTime};
 
 use crate::call::{Refusal, Response};
@@ -162,6 +162,11 @@ impl Replica {
         self.follow_events(now, &events);
         if outcome.is_ok() {
             self.follow_marks(now, index, &envelope.command);
+        }
+        if let Command::RaiseFeatureLevel { level } = envelope.command {
+            // So that the next start does not replay data by the rules of older levels.
+            let has_data = snapshot_pace::size_bytes(&self.state) > 0;
+            self.applied.wants_snapshot |= has_data && level >= FEATURE_LEVEL_MIN;
         }
         if let Some(serving) = self.serving_mut() {
             serving.applied(index);

@@ -189,7 +189,7 @@ impl Replica {
 
     /// When the leader next has something to do by itself.
     pub(crate) fn lead_deadline(&self, lead: &Lead) -> Option<Time> {
-        let serving = lead.serving.as_ref()?;
+        let serving = lead.serving.as_ref().filter(|_| self.may_serve())?;
         let advance = match serving.advance {
             None => serving
                 .next_advance(&self.state)
@@ -225,6 +225,10 @@ impl Replica {
             }
             self.take_over(now);
         }
+        if !self.may_serve() {
+            self.raise_level(now, orders);
+            return self.draw_identity(now, orders);
+        }
         self.serve_queued(now, orders, out);
         let (commit, last) = (self.commit(), self.last_index());
         let bytes = self.consensus.uncommitted_bytes();
@@ -239,7 +243,6 @@ impl Replica {
         self.finish_probes(now, orders, out);
         self.follow_policies(now, orders, out);
         self.raise_level(now, orders);
-        self.draw_identity(now, orders);
     }
 
     fn take_over(&mut self, now: Time) {

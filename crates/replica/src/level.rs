@@ -1,18 +1,23 @@
-//! The feature level: the leader raises it when every member supports the new one, and no peer is
-//! sent what it cannot read (protocol, section 8).
+//! The feature level: when the leader raises it, that no client is served below the minimum, and
+//! that no peer is sent what it cannot read (protocol, section 8).
 //!
 //! Deliberately absent: which command or format belongs to which level (`coord` and `codec`).
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_consensus::{Body, Entry, Output as Order};
-use quorate_coord::{Command, Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX};
-use quorate_types::{FeatureLevel, ReplicaId, Time};
+use quorate_coord::{Command, Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN};
+use quorate_types::{ClusterTime, FeatureLevel, ReplicaId, Revision, Time};
 
 use crate::call::{Refusal, Request};
 use crate::output::Output;
 use crate::peer::PeerMessage;
 use crate::replica::Replica;
+
+/// How long the first leader waits for absent founders. One that starts just after the others may
+/// support less than they do.
+const FOUNDER_WAIT: Duration = Duration::from_secs(1);
 
 /// The highest level that each connected peer supports. Others may return with an older release.
 #[derive(Debug, Default)]
@@ -42,14 +47,19 @@ pub fn level_of(entry: &Entry<Envelope>) -> FeatureLevel {
 }
 
 impl Replica {
-    /// Raises the level as far as every member supports it: voters of both halves, learners and
+    /// Whether clients may be served from this state. Until then, their calls wait.
+    pub(crate) fn may_serve(&self) -> bool {
+        self.state.feature_level() >= FEATURE_LEVEL_MIN && self.state.identity().is_some()
+    }
+
+    /// Raises the level as far as the members support it: voters of both halves, learners and
     /// witnesses, which all read the log.
     pub(crate) fn raise_level(&mut self, now: Time, orders: &mut Vec<Order<Envelope>>) {
         let logged = self.level_needed();
         if logged >= self.config.feature_level_max || !self.may_propose(now) {
             return;
         }
-        let level = self.level_possible();
+        let level = self.level_possible(now);
         if level <= logged {
             return;
         }
@@ -60,12 +70,34 @@ impl Replica {
         }
     }
 
-    fn level_possible(&self) -> FeatureLevel {
+    fn level_possible(&self, now: Time) -> FeatureLevel {
         let id = self.id();
+        let if_absent = self.level_of_absent(now);
         let members = self.consensus.configuration().replicas().into_iter();
         let others = members.filter(|member| *member != id);
-        let levels = others.map(|member| self.levels.0.get(&member).copied().unwrap_or_default());
+        let levels = others.map(|member| self.levels.0.get(&member).copied().unwrap_or(if_absent));
         levels.fold(self.config.feature_level_max, FeatureLevel::min)
+    }
+
+    /// The highest level that a disconnected member allows.
+    fn level_of_absent(&self, now: Time) -> FeatureLevel {
+        if !self.is_new_cluster() {
+            // It may return as the previous release, but as no older one.
+            return FEATURE_LEVEL_MIN;
+        }
+        // A founder that turns out to be older is refused, and has no data to lose.
+        let lead = self.lead.as_ref().expect("only a leader raises the level");
+        match now.since(lead.elected_at) < FOUNDER_WAIT {
+            true => FEATURE_LEVEL_FIRST,
+            false => FEATURE_LEVEL_MAX,
+        }
+    }
+
+    /// Whether no command has had an effect yet.
+    fn is_new_cluster(&self) -> bool {
+        self.state.feature_level() == FEATURE_LEVEL_FIRST
+            && self.state.cluster_time() == ClusterTime::default()
+            && self.state.revision() == Revision::ZERO
     }
 
     /// Entries that are logged but not yet applied at the election may raise the level, too.
@@ -115,9 +147,11 @@ impl Replica {
         }));
     }
 
-    /// Refuses a client's command that other servers may not be able to read yet.
+    /// Refuses a client's command that other servers may not be able to read yet. A command of
+    /// the minimum level is never refused: it waits until this replica serves.
     pub(crate) fn refuse_newer(&self, request: &Request) -> Option<Refusal> {
         let (needed, in_force) = (request.feature_level(), self.state.feature_level());
-        (needed > in_force).then_some(Refusal::FeatureLevel { needed, in_force })
+        (needed > in_force.max(FEATURE_LEVEL_MIN))
+            .then_some(Refusal::FeatureLevel { needed, in_force })
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_consensus::RoundId;
-use quorate_coord::{Rule, State};
+use quorate_coord::State;
 use quorate_types::{LogIndex, ReplicaId, SessionKey, Time};
 
 use crate::call::{CallId, Request, Response};
@@ -234,9 +234,7 @@ impl Pending {
                 |(_, request)| matches!(request, Request::KeepAlive { .. }),
                 |(_, request)| request.size_bytes(),
                 |calls| {
-                    let message = if state.has(Rule::GuardedForwards)
-                        && calls.iter().any(|(_, request)| request.has_request_id())
-                    {
+                    let message = if calls.iter().any(|(_, request)| request.has_request_id()) {
                         PeerMessage::ForwardAfter {
                             requests_applied: state.sessions().requests_applied(),
                             incarnation,

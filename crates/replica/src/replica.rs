@@ -42,6 +42,8 @@ use crate::wall_clock::WallClock;
 /// - `lead` is present exactly while the role is `Leader`.
 /// - No keep-alive or read is answered, and no session expired, before an own-term entry is applied
 ///   (protocol, section 1).
+/// - No call is served or forwarded below the minimum feature level, or before the cluster has its
+///   identity (protocol, section 8).
 #[derive(Debug)]
 pub struct Replica {
     pub(crate) config: Config,
@@ -471,7 +473,7 @@ impl Replica {
     fn forward_queued(&mut self) {
         let Some(leader) = self
             .known_leader
-            .filter(|leader| *leader != self.config.consensus.id)
+            .filter(|leader| *leader != self.id() && self.may_serve())
         else {
             return;
         };

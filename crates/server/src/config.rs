@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_consensus::{Configuration, Timing, TimingBounds, VoterSet};
-use quorate_coord::{FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX};
+use quorate_coord::{FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN};
 use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, DriftBound, FeatureLevel, ReplicaId};
 
 mod file;
@@ -23,6 +23,9 @@ pub use key_space::{AutoCompaction, KeySpaceConfig};
 pub use members::{InitialMember, parse_initial_cluster};
 pub(crate) use members::{address_of_member, host_of};
 pub use zookeeper::{ZooKeeperConfig, ZooKeeperFile};
+
+/// What to do about a member that is held below the minimum feature level.
+pub(crate) const UPGRADE_STEP: &str = "first run 0.4.0 on all servers, without feature_level_max, until `quorate status` shows feature level 4 (docs/guides/upgrading.md)";
 
 /// The port for clients if an address names none.
 pub const CLIENT_PORT: u16 = 2379;
@@ -233,13 +236,16 @@ impl ServerConfig {
         self.check_members()?;
         self.check_timing()?;
         self.check_plaintext()?;
-        let levels = FEATURE_LEVEL_FIRST..=FEATURE_LEVEL_MAX;
-        if !levels.contains(&self.feature_level_max) {
+        if !(FEATURE_LEVEL_MIN..=FEATURE_LEVEL_MAX).contains(&self.feature_level_max) {
+            let way_out = match self.feature_level_max < FEATURE_LEVEL_MIN {
+                true => UPGRADE_STEP,
+                false => "leave it out for the highest",
+            };
             return Err(ConfigError::invalid(
                 "feature_level_max",
                 self.feature_level_max,
                 format!(
-                    "this release can follow {FEATURE_LEVEL_FIRST} to {FEATURE_LEVEL_MAX}; leave it out for the highest"
+                    "this release serves at levels {FEATURE_LEVEL_MIN} to {FEATURE_LEVEL_MAX}; {way_out}"
                 ),
             ));
         }

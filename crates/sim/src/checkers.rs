@@ -330,7 +330,7 @@ impl Checkers {
     /// The violated guarantee.
     pub fn on_end(&mut self) -> Verdict {
         self.keys.on_end()?;
-        self.identity.on_end(self.full.state().feature_level())?;
+        self.identity.on_end()?;
         self.acknowledged.on_end(self.full.state(), &self.log)
     }
 
@@ -399,6 +399,10 @@ impl Checkers {
             ("leaderships_are_spread: moves", self.spread.moves),
             ("levels_are_followed", self.levels.read),
             ("levels_are_followed: raised", self.levels.raised),
+            (
+                "levels_are_followed: began without a founder",
+                self.levels.began_without_founder,
+            ),
             ("lifecycle_follows_table", self.lifecycle.checked),
             ("logs_agree", self.log.last().0),
             ("memberships_meet", self.memberships.checked),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use quorate_consensus::{Timing, TimingBounds};
-use quorate_coord::{Command, FEATURE_LEVEL_MAX, Outcome, State};
+use quorate_coord::{Command, Outcome, State};
 use quorate_replica::Response;
 use quorate_types::{DirectiveSeq, SessionKey, Term};
 
@@ -113,17 +113,15 @@ impl<C: Copy + Debug + Ord> Cluster<C> {
         }
     }
 
-    /// Waits for a leader and the newest feature level, and commits the world's first commands. The
-    /// world's time begins after that.
+    /// Waits until the cluster serves, and commits the world's first commands. The world's time
+    /// begins after that.
     pub(crate) fn found(
         &mut self,
         client: C,
         user: Option<&str>,
         commands: impl IntoIterator<Item = Command>,
     ) -> Verdict {
-        self.run_while(|cluster| {
-            cluster.servers.checkers.full.state().feature_level() < FEATURE_LEVEL_MAX
-        })?;
+        self.run_while(|cluster| cluster.servers.checkers.full.state().identity().is_none())?;
         for command in commands {
             self.submit(client, user.unwrap_or(USER), command, true);
         }

@@ -58,7 +58,7 @@ impl Lapses {
     ) -> bool {
         let subjects = |of: &Command| states.map(|it| subject(of, it));
         match rejection {
-            Rejection::NeedsApproval { change, .. } if states[0].feature_level().0 >= 3 => {
+            Rejection::NeedsApproval { change, .. } => {
                 self.0.insert(*change, (command.clone(), subjects(command)));
                 false
             }

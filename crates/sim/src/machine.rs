@@ -403,7 +403,10 @@ impl World {
                     running.held.push_back((write, server_of(to), message));
                 }
             }
-            Output::Answer { call, response } => self.answer(server, call, response),
+            Output::Answer { call, response } => {
+                self.observe_answer(server, &response);
+                self.answer(server, call, response);
+            }
             Output::Publish(published) => self.publish(server, published),
             Output::SaveSnapshot { meta, state } => {
                 let (tag, numbers) = note(2, meta.last.index.0, 0);

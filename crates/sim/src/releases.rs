@@ -1,16 +1,17 @@
 //! Servers of different releases in one cluster: upgrades, downgrades, and the handshake that
 //! separates incompatible ones.
 //!
-//! All servers run this code; an older release has a lower maximum feature level. The replicas
-//! decide when to raise the level in force.
+//! All servers run this code; the older release supports only the minimum feature level. The
+//! replicas decide when to raise the level in force.
 
 use std::time::Duration;
 
 use quorate_consensus::{Body, Entry};
-use quorate_coord::{Command, Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX};
-use quorate_replica::{Input, PeerMessage, level_of};
+use quorate_coord::{Command, Envelope, FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN};
+use quorate_replica::{Input, PeerMessage, Response, level_of};
 use quorate_types::FeatureLevel;
 
+use crate::checkers::levels_are_followed::Raise;
 use crate::faults::Fault;
 use crate::machine::replica_id;
 use crate::setup::Setup;
@@ -32,9 +33,6 @@ impl Setup {
         if random.u8(..if has_work { 2 } else { 3 }) > 0 {
             return;
         }
-        if has_work || random.bool() {
-            self.older_level = FeatureLevel(random.u32(2..FEATURE_LEVEL_MAX.0));
-        }
         self.older = (0..self.replicas).filter(|_| random.u8(..4) > 0).collect();
         let (begin, end) = (
             1_000,
@@ -55,6 +53,21 @@ impl Setup {
                 change(from + every * at, server, false);
             }
         }
+        let founders = self.replicas - self.spares;
+        if founders >= 3 && random.u8(..3) == 0 {
+            // The cluster is bootstrapped without one founder, which may be the only older one.
+            let server = random.usize(..founders);
+            if random.bool() {
+                self.older = [server].into();
+            }
+            let (power, down) = (false, Duration::from_millis(random.u64(500..5_000)));
+            let fault = Fault::Crash {
+                server,
+                power,
+                down,
+            };
+            self.plan.push((Duration::from_millis(1), fault));
+        }
         self.plan.sort_by_key(|(at, _)| *at);
     }
 }
@@ -63,7 +76,7 @@ impl World {
     /// Stops a server, and starts it with another release.
     pub(crate) fn change_release(&mut self, server: usize, is_older: bool) {
         let level = if is_older {
-            self.setup.older_level
+            FEATURE_LEVEL_MIN
         } else {
             FEATURE_LEVEL_MAX
         };
@@ -107,7 +120,7 @@ impl World {
 
     fn level_at(&self, server: usize) -> FeatureLevel {
         let running = self.servers[server].running.as_ref();
-        running.map_or(FEATURE_LEVEL_FIRST, |running| {
+        running.map_or(FEATURE_LEVEL_MIN, |running| {
             running.replica.state().feature_level()
         })
     }
@@ -170,8 +183,7 @@ impl World {
         self.judge(verdict);
     }
 
-    /// Checks that a server can read an entry that it logs, and that a leader raises the level only
-    /// if it knows that every member supports it.
+    /// Checks that a server can read an entry that it logs, and how far a leader raises the level.
     pub(crate) fn observe_logged(&mut self, server: usize, entry: &Entry<Envelope>, is_new: bool) {
         let most = self.servers[server].level_max;
         let verdict = self.checkers.levels.on_read(server, level_of(entry), most);
@@ -187,9 +199,30 @@ impl World {
             return;
         };
         let members = running.replica.configuration().replicas();
-        let known = running.peer_levels.clone();
-        let others = members.into_iter().filter(|id| *id != replica_id(server));
-        let verdict = self.checkers.levels.on_raise(level, others, &known);
+        let told = |id| running.peer_levels.iter().find(|(peer, _)| *peer == id);
+        let supported = |id| match id == replica_id(server) {
+            true => Some(most),
+            false => told(id).map(|(_, level)| *level),
+        };
+        let raise = Raise {
+            level,
+            // No simulated cluster has data from below the minimum.
+            is_first: running.replica.state().feature_level() < FEATURE_LEVEL_MIN,
+            members: members.into_iter().map(|id| (id, supported(id))).collect(),
+        };
+        let verdict = self.checkers.levels.on_raise(&raise);
         self.judge(verdict);
+    }
+
+    /// Checks the state of a server that answers a client.
+    pub(crate) fn observe_answer(&mut self, server: usize, response: &Response) {
+        let running = self.servers[server].running.as_deref();
+        let replica = &running.expect("it is running").replica;
+        let state = replica.state();
+        if !matches!(response, Response::Refused(_)) && !replica.is_witness() {
+            let (level, identity) = (state.feature_level(), state.identity());
+            let verdict = self.checkers.levels.on_served(server, level, identity);
+            self.judge(verdict);
+        }
     }
 }

@@ -160,7 +160,6 @@ fn peaceful(replicas: usize, plan: Vec<(Duration, Fault)>) -> Setup {
         spares: 0,
         has_witness: false,
         older: Default::default(),
-        older_level: quorate_coord::FEATURE_LEVEL_FIRST,
         nodes: 4,
         callers: 3,
         groups: 8,

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_consensus::{Timing, TimingBounds};
-use quorate_coord::FEATURE_LEVEL_FIRST;
-use quorate_types::{DriftBound, FeatureLevel};
+use quorate_types::DriftBound;
 
 use crate::faults::{self, Fault};
 use crate::network::Quality;
@@ -53,8 +52,6 @@ pub struct Setup {
     pub has_witness: bool,
     /// The servers that start with the older release.
     pub older: BTreeSet<usize>,
-    /// The highest feature level of the older release.
-    pub older_level: FeatureLevel,
     /// How many nodes of the service.
     pub nodes: usize,
     /// How many callers there are. They have no sessions.
@@ -231,7 +228,6 @@ impl Setup {
             // A separate generator, so that all other draws stay the same.
             has_witness: replicas >= 3 && fastrand::Rng::with_seed(seed ^ 0x71_7e55).u8(..5) == 0,
             older: BTreeSet::new(),
-            older_level: FEATURE_LEVEL_FIRST,
             nodes,
             callers: random.usize(3..=5),
             groups: random.usize(4..=24),

@@ -24,7 +24,6 @@ impl StepHistory {
     /// once the entry is checked, since its elections may have come first.
     pub fn on_committed(&mut self, before: &State, after: &State) -> Vec<SessionId> {
         let mut back = Vec::new();
-        let is_new_level = before.feature_level() != after.feature_level();
         for (number, earlier) in before.operations().iter().filter(|(_, it)| !it.is_over) {
             let later = after.operations().iter().find(|(it, _)| *it == number);
             let later = later.into_iter().flat_map(|(_, it)| &it.steps);
@@ -43,8 +42,6 @@ impl StepHistory {
                     (StepPhase::Ordered { .. }, _) if was.phase != is.phase => {
                         self.exposed.insert(session);
                     }
-                    // The older level has not checked the nodes of unfinished steps.
-                    _ if is_new_level && was.attempt > 0 => drop(self.exposed.insert(session)),
                     _ => {}
                 }
             }

@@ -365,7 +365,7 @@ impl World {
             let seed = world.random.u64(..);
             let mut created = Server::new(server, clock, seed);
             if world.setup.older.contains(&server) {
-                created.level_max = world.setup.older_level;
+                created.level_max = quorate_coord::FEATURE_LEVEL_MIN;
             }
             world.servers.push(created);
             // The spares start when they are added.

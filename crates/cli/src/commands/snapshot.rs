@@ -317,7 +317,7 @@ impl RestoreArgs {
     async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let config = self.server.clone().resolve()?;
         let (mut saved, _) = read(&self.file)?;
-        let is_identified = (context.identity()).is_some_and(|it| saved.identify(&config, it));
+        let is_identified = (context.identity()).is_some_and(|it| saved.identify(it));
         let summary = saved.summary();
         if let Some((found, expected)) = summary.identity.zip(context.identity())
             && found != expected
@@ -364,7 +364,7 @@ impl RestoreArgs {
         }
         if is_identified {
             output::note(
-                "note: the restored cluster has the given identity, and so feature level 4; give --cluster-identity to all members",
+                "note: the restored cluster has the given identity; give --cluster-identity to all members",
             );
         } else if summary.identity.is_none() {
             output::note(

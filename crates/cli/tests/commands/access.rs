@@ -7,11 +7,9 @@ use crate::support::{Cluster, Said, eventually};
 fn a_cluster_asks_for_roles_from_when_it_is_told_to_until_it_is_told_not_to() {
     let cluster = Cluster::start();
     let by = commands_by_users(&cluster);
-    // The feature level rises once all servers know each other's.
-    eventually("roles can be given", || {
-        let given = cluster.run(&["access", "grant", "otto", "viewer", "jobs/"]);
-        (given.code == 0).then_some(())
-    });
+    cluster
+        .run(&["access", "grant", "otto", "viewer", "jobs/"])
+        .ok();
     cluster.run(&["group", "create", "orders/1", "jobs/1"]).ok();
     let locked = cluster.run(&["access", "enable"]);
     locked.fails(2, "lock everybody out");

@@ -58,7 +58,7 @@ const REFUSED: [&str; 18] = [
     "redis remove none n1",
     "session revoke 99999",
     "shards delete none",
-    "shards fill none",
+    "shards undrain none",
 ];
 
 /// What the servers have, as far as those commands could change it.

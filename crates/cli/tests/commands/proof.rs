@@ -89,7 +89,7 @@ async fn the_sdk_proves_a_tenure_as_long_as_it_is_the_current_one() {
             break leadership;
         }
     };
-    // The feature level rises once all servers know each other's, and they exchange their keys.
+    // New servers exchange their keys first.
     let proof = async {
         loop {
             if let Ok(proof) = leadership.proof().await {

@@ -2,6 +2,7 @@
 //!
 //! `tests/released/README.md` says what they contain.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -28,6 +29,15 @@ fn unpack(from: &Path, to: &Path) {
             fs::copy(from, to).unwrap();
         }
     }
+}
+
+/// The bytes of all files below a folder.
+fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    if path.is_file() {
+        return [(path.to_owned(), fs::read(path).unwrap())].into();
+    }
+    let files = fs::read_dir(path).unwrap();
+    files.flat_map(|it| contents(&it.unwrap().path())).collect()
 }
 
 /// A copy of a fixture, and the addresses of its only server.
@@ -57,8 +67,7 @@ impl Fixture {
         self.folder.path().join(name)
     }
 
-    /// Starts the server, and waits until it serves at a feature level.
-    fn serve(&self, level: u32) -> Process {
+    fn server(&self) -> Command {
         let mut command = quorate();
         command
             .args(["server", "--name", "s1", "--data-dir"])
@@ -66,13 +75,14 @@ impl Fixture {
         // The cluster's id derives from this; nothing connects to these addresses.
         command.args(["--initial-cluster", "s1=127.0.0.1:18080/127.0.0.1:18079"]);
         command.args(["--client-listen", &self.client, "--peer-listen", &self.peer]);
-        command.env("QUORATE_FEATURE_LEVEL_MAX", level.to_string());
-        let server = Process::spawn(&mut command);
+        command
+    }
+
+    /// Starts the server, and waits until it serves.
+    fn serve(&self) -> Process {
+        let server = Process::spawn(&mut self.server());
         eventually("the server serves", || {
             (self.run("node list").code == 0).then_some(())
-        });
-        eventually("the level is in force", || {
-            (self.json("status")["feature_level"]["in_force"] == level).then_some(())
         });
         server
     }
@@ -120,7 +130,7 @@ impl Fixture {
 fn a_directory_on_which_the_release_panics_after_a_drain_starts() {
     let fixture = Fixture::new("8fac92f-drain", None);
     assert_eq!(fixture.json("recover --data-dir data")["groups"], 8);
-    let _server = fixture.serve(2);
+    let _server = fixture.serve();
     let groups = fixture.json("group list");
     for n in 0..8 {
         let state = &groups[n]["state"];
@@ -133,26 +143,25 @@ fn a_directory_on_which_the_release_panics_after_a_drain_starts() {
 }
 
 #[test]
-fn overload_says_that_level_2_has_no_modes() {
+fn a_server_that_is_held_at_the_level_of_its_data_is_refused_and_writes_nothing() {
     let fixture = Fixture::new("8fac92f-drain", None);
-    for level in [2, 3] {
-        let _server = fixture.serve(level);
-        let said = fixture.run("overload").ok();
-        assert_eq!(said.contains("need feature level 3"), level == 2, "{said}");
+    let before = contents(&fixture.path("data"));
+    for flags in [&[][..], &["--check-config"]] {
+        let mut held = fixture.server();
+        let said = run(held.args(flags).env("QUORATE_FEATURE_LEVEL_MAX", "2"));
+        said.fails(2, "first run 0.4.0 on all servers");
     }
+    assert!(contents(&fixture.path("data")) == before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
+async fn moves_an_operation_and_an_approval_of_level_2_finish() {
     let fixture = Fixture::new("8fac92f-busy", Some("ada"));
-    let server = fixture.serve(2);
+    let server = fixture.serve();
     for words in ["access list", "shards list store", "kv get color"] {
         fixture.check_output(words);
     }
     fixture.check_audit_log();
-    drop(server);
-
-    let server = fixture.serve(3);
     let by = |user, words| run(&mut fixture.command(user, words));
     by(None, "group list").fails(1, "access control is on");
     by(Some("service"), "group delete jobs/1").fails(1, "lacks the role `operator`");
@@ -196,7 +205,7 @@ async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
     );
     drop(server);
 
-    let _server = fixture.serve(3);
+    let _server = fixture.serve();
     fixture.check_audit_log();
     assert_eq!(fixture.json("op show 1")["status"], "done");
 }
@@ -204,7 +213,7 @@ async fn moves_an_operation_and_an_approval_of_level_2_finish_at_level_3() {
 #[test]
 fn gaps_that_began_at_level_2_are_named() {
     let fixture = Fixture::new("8fac92f-busy", Some("ada"));
-    let server = fixture.serve(2);
+    let server = fixture.serve();
     // After an outage, level 2 dates its items by the old clock for up to a second.
     let mut weight = 1;
     eventually("items have the right date", || {
@@ -237,7 +246,7 @@ fn gaps_that_began_at_level_2_are_named() {
     time_after(&["audit on"]);
     drop(server);
 
-    let _server = fixture.serve(3);
+    let _server = fixture.serve();
     let query = format!("audit group store/0000 --at {off}");
     fixture.run(&query).fails(3, "it was off");
     // An order that changes nothing lists no leaders, so it does not show that nobody led.

@@ -26,7 +26,6 @@ impl Host {
         std::fs::write(cluster.directory().join("work.sh"), script).unwrap();
         let agent = spawn(&cluster);
         cluster.start_server(0);
-        // Only feature level 3 takes the pacing.
         let run = [
             "op",
             "run",

@@ -592,46 +592,6 @@ fn drain_that_begins_during_a_poll_waits_for_its_result() {
 }
 
 #[test]
-fn servers_that_start_from_empty_disks_do_not_give_a_node_the_session_of_another() {
-    // At a higher level the cluster has an identity, and the node stops instead.
-    let mut cluster = Cluster::start_with(&["--feature-level-max=3"]);
-    let contend = |cluster: &Cluster, name| {
-        let words = [
-            "contend", "--create", "--ttl", "60s", "--name", name, "db", "--", "sleep", "60",
-        ];
-        Process::spawn(
-            cluster
-                .quorate(&words)
-                .stdout(Stdio::null())
-                .stderr(Stdio::null()),
-        )
-    };
-    let wait_listed = |cluster: &Cluster, name: &str| {
-        eventually("the node has a session", || {
-            cluster
-                .run(&["node", "list"])
-                .ok()
-                .contains(name)
-                .then_some(())
-        });
-    };
-    let old = contend(&cluster, "old-node");
-    wait_listed(&cluster, "old-node");
-    old.signal(Signal::STOP);
-    for n in 0..3 {
-        cluster.kill_server(n);
-        std::fs::remove_dir_all(cluster.data_dir(n)).unwrap();
-    }
-    (0..3).for_each(|n| cluster.start_server(n));
-    cluster.wait_ready();
-    let _new = contend(&cluster, "new-node");
-    wait_listed(&cluster, "new-node");
-    cluster.run(&["group", "wait", "db"]).ok();
-    old.signal(Signal::CONT);
-    wait_listed(&cluster, "old-node");
-}
-
-#[test]
 fn drain_that_leaves_a_group_without_a_leader_fails() {
     let cluster = Cluster::single();
     let slow =

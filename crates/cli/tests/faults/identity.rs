@@ -90,7 +90,7 @@ fn a_leader_stops_when_its_address_passes_to_another_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_call_of_either_api_reaches_another_cluster_even_one_without_an_identity() {
+async fn no_call_of_either_api_reaches_another_cluster() {
     let mut old = Cluster::single();
     let (identity, client) = (identity_of(&old), old.client());
     client.kv().put("old", "").await.unwrap();
@@ -100,31 +100,29 @@ async fn no_call_of_either_api_reaches_another_cluster_even_one_without_an_ident
     old.start_server(0);
     client.list_all_groups("").await.unwrap();
 
-    for flags in [&[][..], &["--feature-level-max=3"]] {
-        old = found_again(&mut old, flags);
-        let group = (GroupName::new("g").unwrap(), Default::default());
-        let errors = [
-            client.list_all_groups("").await.err(),
-            client.create_groups(vec![group]).await.err(),
-            client.kv().put("new", "").await.err(),
-            client.open_session(SessionOptions::default()).await.err(),
-        ];
-        for error in errors.map(Option::unwrap) {
-            assert_eq!(
-                error.api_kind(),
-                Some(ApiErrorKind::OtherCluster),
-                "{error:?}"
-            );
-        }
-        assert!(client.watch_groups("").next().await.is_none());
-        assert_eq!(old.run(&["kv", "get", "new"]).code, 3);
-        assert_eq!(old.run(&["group", "show", "g"]).code, 3);
-        let given = format!("--cluster-identity={identity}");
-        old.run(&["status", &given])
-            .fails(2, "belongs to another cluster");
-        old.run(&["kv", "put", "k", "v", &given])
-            .fails(2, "belongs to another cluster");
+    let old = found_again(&mut old, &[]);
+    let group = (GroupName::new("g").unwrap(), Default::default());
+    let errors = [
+        client.list_all_groups("").await.err(),
+        client.create_groups(vec![group]).await.err(),
+        client.kv().put("new", "").await.err(),
+        client.open_session(SessionOptions::default()).await.err(),
+    ];
+    for error in errors.map(Option::unwrap) {
+        assert_eq!(
+            error.api_kind(),
+            Some(ApiErrorKind::OtherCluster),
+            "{error:?}"
+        );
     }
+    assert!(client.watch_groups("").next().await.is_none());
+    assert_eq!(old.run(&["kv", "get", "new"]).code, 3);
+    assert_eq!(old.run(&["group", "show", "g"]).code, 3);
+    let given = format!("--cluster-identity={identity}");
+    old.run(&["status", &given])
+        .fails(2, "belongs to another cluster");
+    old.run(&["kv", "put", "k", "v", &given])
+        .fails(2, "belongs to another cluster");
     old.run(&["status", "--cluster-identity=abc"])
         .fails(2, "32 hexadecimal digits");
 }
@@ -143,8 +141,7 @@ async fn an_endpoint_of_another_cluster_is_passed_over() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_learns_an_identity_that_is_younger_than_its_stream() {
-    // The level cannot rise while a member is away.
+async fn the_first_session_of_two_of_three_founders_learns_their_identity() {
     let mut cluster = Cluster::prepare();
     (0..2).for_each(|n| cluster.start_server(n));
     let client = cluster.client();
@@ -153,8 +150,6 @@ async fn a_session_learns_an_identity_that_is_younger_than_its_stream() {
         ..SessionOptions::default()
     };
     let _session = client.open_session(options).await.unwrap();
-    assert_eq!(client.identity(), None);
-    cluster.start_server(2);
     let learned = tokio::time::timeout(Duration::from_secs(60), client.learned_identity());
     assert_eq!(learned.await.unwrap(), identity_of(&cluster));
 }
@@ -320,26 +315,6 @@ async fn a_new_client_takes_the_cluster_of_most_endpoints_and_refuses_a_tie() {
     ] {
         let said = run(quorate().args(["--endpoints", &tied]).args(command));
         said.fails(2, "the endpoints lead to different clusters");
-    }
-}
-
-#[test]
-fn a_new_client_of_a_cluster_without_an_identity_passes_over_one_that_has_one() {
-    let ours = Cluster::of(1).started(&["--feature-level-max", "3"]);
-    let other = Cluster::single();
-    identity_of(&other);
-    let endpoints = [other.endpoint(0), ours.endpoint(0), ours.endpoint(0)].join(",");
-    for n in 0..15 {
-        run(quorate().args([
-            "--endpoints",
-            &endpoints,
-            "kv",
-            "put",
-            &format!("k{n}"),
-            "v",
-        ]))
-        .ok();
-        ours.run(&["kv", "get", &format!("k{n}")]).ok();
     }
 }
 

@@ -153,19 +153,6 @@ async fn follower_that_hangs_is_shown_and_a_drain_passes_it_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hosts_go_on_where_the_servers_refuse_reports_of_lag() {
-    let cluster = Cluster::of(1).started(&["--feature-level-max=3"]);
-    let isolate = start_hosts(&cluster);
-    let first = await_other_leader(&cluster, SHARD, "");
-    isolate.send_replace(first.clone());
-    let before = cluster.run(&["why", SHARD]).ok();
-    // Nothing shows the refusal. The report is due after five seconds.
-    tokio::time::sleep(Duration::from_secs(8)).await;
-    let after = cluster.run(&["why", SHARD]).ok();
-    assert_eq!(before.lines().next(), after.lines().next());
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn leader_that_reaches_no_follower_is_replaced() {
     let cluster = Cluster::single();
     let isolate = start_hosts(&cluster);

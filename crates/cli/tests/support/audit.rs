@@ -9,10 +9,7 @@ pub(crate) fn node(cluster: &Cluster, name: &str, ttl: &str) -> Process {
 }
 
 pub(crate) fn recorded(cluster: &Cluster) {
-    // The feature level rises once all servers know each other's.
-    eventually("the record is on", || {
-        (cluster.run(&["audit", "on"]).code == 0).then_some(())
-    });
+    cluster.run(&["audit", "on"]).ok();
     // The leader records the servers' keys a moment later.
     eventually("every server has a verifier", || {
         let told = cluster.run(&["audit", "status"]).ok();

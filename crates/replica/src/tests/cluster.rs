@@ -1,5 +1,7 @@
 //! Replicas in memory, and the network between them.
 
+use quorate_consensus::{HardState, LogPosition};
+
 use super::*;
 
 /// More messages than this at one moment are a storm.
@@ -46,11 +48,20 @@ impl Cluster {
     }
 
     pub(super) fn with(configuration: &Configuration) -> Self {
+        let mut cluster = Self::unintroduced(configuration, &State::new());
+        for member in configuration.replicas() {
+            cluster.introduce(member, Some(FEATURE_LEVEL_MAX));
+        }
+        cluster
+    }
+
+    /// Replicas that start from a state, and do not know each other's feature levels yet.
+    pub(super) fn unintroduced(configuration: &Configuration, state: &State) -> Self {
         let now = Time(1_000_000_000);
         let replicas = configuration
             .replicas()
             .into_iter()
-            .map(|id| (id, start(id, configuration, now)))
+            .map(|id| (id, start(id, configuration, state.clone(), now)))
             .collect();
         Self {
             now,
@@ -279,7 +290,7 @@ impl Cluster {
     }
 }
 
-fn start(id: ReplicaId, configuration: &Configuration, now: Time) -> Replica {
+fn start(id: ReplicaId, configuration: &Configuration, state: State, now: Time) -> Replica {
     let timing = Timing {
         heartbeat_interval: ms(50),
         detection_timeout: ms(300),
@@ -309,22 +320,19 @@ fn start(id: ReplicaId, configuration: &Configuration, now: Time) -> Replica {
         apply_effort_max: 100,
         feature_level_max: FEATURE_LEVEL_MAX,
     };
+    let (index, term) = state.applied();
     let snapshot = SnapshotMeta {
+        last: LogPosition { term, index },
         configuration: configuration.clone(),
-        ..SnapshotMeta::default()
     };
     let consensus = ConsensusBoot {
-        hard_state: Default::default(),
+        hard_state: HardState {
+            term,
+            voted_for: None,
+        },
         snapshot,
         entries: Vec::new(),
         unloaded: Vec::new(),
     };
-    Replica::new(
-        config,
-        Boot {
-            consensus,
-            state: State::new(),
-        },
-        now,
-    )
+    Replica::new(config, Boot { consensus, state }, now)
 }

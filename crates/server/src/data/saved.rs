@@ -235,11 +235,10 @@ impl Saved {
         of_locks.fold(TTL_ASSUMED, Duration::max)
     }
 
-    /// Gives a snapshot of feature level 3 the identity that its cluster drew later, unless the
-    /// server is held at that level. Says whether it did.
-    pub fn identify(&mut self, config: &ServerConfig, identity: ClusterIdentity) -> bool {
-        config.feature_level_max >= quorate_coord::Rule::ClusterIdentity.level()
-            && self.state.identify_saved(identity)
+    /// Gives a snapshot of feature level 3 the identity that its cluster drew later. Says whether
+    /// it did.
+    pub fn identify(&mut self, identity: ClusterIdentity) -> bool {
+        self.state.identify_saved(identity)
     }
 
     /// Creates a data directory from it for the configured server. Use the same file, epoch and

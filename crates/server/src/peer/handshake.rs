@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use quorate_codec::{Handshake, decode_handshake, encode_handshake};
+use quorate_coord::FEATURE_LEVEL_MIN;
 use quorate_replica::Lane;
 use quorate_storage::StorageError;
 use quorate_types::{ClusterEpoch, ClusterId, ConfigEpoch, FeatureLevel, ReplicaId};
 use tokio::sync::watch;
 
 use super::{LANES, Levels, LostDisks, Probation, lane_name};
+use crate::config::UPGRADE_STEP;
 use crate::data::boot::SharedDataDir;
 use crate::membership::Known;
 use crate::tls::Names;
@@ -127,6 +129,13 @@ pub(crate) enum RefusedPeer {
     #[error("member {member} runs a release before 0.4.0: upgrade it to 0.4.0 first")]
     OlderFormat { member: ReplicaId },
     #[error(
+        "member {member} supports at most feature level {known}, and the refusing server needs {FEATURE_LEVEL_MIN}: {UPGRADE_STEP}"
+    )]
+    BelowMinimum {
+        member: ReplicaId,
+        known: FeatureLevel,
+    },
+    #[error(
         "the refused server is member {theirs}, but its certificate is member {named}'s: give each member its own, or one that names no member"
     )]
     OthersCertificate { theirs: ReplicaId, named: ReplicaId },
@@ -149,7 +158,9 @@ impl RefusedPeer {
             Self::SameMember { .. } | Self::Clone { .. } => "same_member",
             Self::Removed { .. } => "removed",
             Self::DiskChanged { .. } | Self::UnknownToSurvivor { .. } => "disk_changed",
-            Self::OlderRelease { .. } | Self::OlderFormat { .. } => "features",
+            Self::OlderRelease { .. } | Self::BelowMinimum { .. } | Self::OlderFormat { .. } => {
+                "features"
+            }
             Self::OthersCertificate { .. } | Self::ClientsCertificate => "others_certificate",
             Self::Garbage { .. } => "garbage",
         }

@@ -1,7 +1,7 @@
 //! The feature levels that this server supports: what it announces in the handshake, and which
 //! peers it refuses (protocol, section 8).
 
-use quorate_coord::FEATURE_LEVEL_MAX;
+use quorate_coord::{FEATURE_LEVEL_MAX, FEATURE_LEVEL_MIN};
 use quorate_types::{FeatureLevel, ReplicaId};
 use tokio::sync::watch;
 
@@ -46,8 +46,8 @@ impl Levels {
         }
     }
 
-    /// Refuses a peer that does not support the level in force, or whose level this server does not
-    /// support.
+    /// Refuses a peer that does not support the minimum or the level in force, or whose level this
+    /// server does not support.
     pub(super) fn check(
         &self,
         own: ReplicaId,
@@ -63,6 +63,10 @@ impl Levels {
         };
         if theirs.0 > FEATURE_LEVEL_MAX {
             return older(own, FEATURE_LEVEL_MAX, theirs.0);
+        }
+        if theirs.1 < FEATURE_LEVEL_MIN {
+            let (member, known) = (peer, theirs.1);
+            return Err(RefusedPeer::BelowMinimum { member, known });
         }
         self.reached(theirs.0);
         let in_force = *self.in_force.borrow();
@@ -84,37 +88,46 @@ impl Levels {
 mod tests {
     use super::*;
 
-    const ONE: FeatureLevel = FeatureLevel(1);
-    const TWO: FeatureLevel = FeatureLevel(2);
+    const OLD: FeatureLevel = FeatureLevel(4);
+    const NEW: FeatureLevel = FeatureLevel(5);
     const OWN: ReplicaId = ReplicaId(1);
     const PEER: ReplicaId = ReplicaId(3);
 
     #[test]
-    fn the_first_release_is_welcome_until_the_level_is_raised() {
-        let levels = Levels::new(ONE, TWO);
-        assert_eq!(levels.range(), (ONE, TWO));
-        assert_eq!(levels.check(OWN, PEER, (ONE, ONE)), Ok(()));
-        levels.reached(TWO);
-        assert_eq!(levels.range(), (TWO, TWO));
-        let refused = levels.check(OWN, PEER, (ONE, ONE)).unwrap_err();
+    fn the_previous_release_is_welcome_until_the_level_is_raised() {
+        let levels = Levels::new(OLD, NEW);
+        assert_eq!(levels.range(), (OLD, NEW));
+        assert_eq!(levels.check(OWN, PEER, (OLD, OLD)), Ok(()));
+        levels.reached(NEW);
+        assert_eq!(levels.range(), (NEW, NEW));
+        let refused = levels.check(OWN, PEER, (OLD, OLD)).unwrap_err();
         assert_eq!(
             refused.to_string(),
-            "the cluster is at feature level 2, but the release of member 3 supports at most 1: start a newer release there"
+            "the cluster is at feature level 5, but the release of member 3 supports at most 4: start a newer release there"
         );
     }
 
     #[test]
+    fn a_peer_may_be_below_the_minimum_only_if_it_can_rise_to_it() {
+        let three = FeatureLevel(3);
+        let levels = Levels::new(three, NEW);
+        assert_eq!(levels.check(OWN, PEER, (three, OLD)), Ok(()));
+        let refused = levels.check(OWN, PEER, (three, three)).unwrap_err();
+        assert!(refused.to_string().contains("first run 0.4.0"), "{refused}");
+    }
+
+    #[test]
     fn what_is_in_force_is_followed_though_the_operator_allows_less() {
-        let levels = Levels::new(ONE, ONE);
-        assert_eq!(levels.range(), (ONE, ONE));
+        let levels = Levels::new(OLD, OLD);
+        assert_eq!(levels.range(), (OLD, OLD));
         // Learned from a peer that is ahead.
-        assert_eq!(levels.check(OWN, PEER, (TWO, TWO)), Ok(()));
-        assert_eq!(levels.range(), (TWO, TWO));
+        assert_eq!(levels.check(OWN, PEER, (NEW, NEW)), Ok(()));
+        assert_eq!(levels.range(), (NEW, NEW));
     }
 
     #[test]
     fn a_cluster_beyond_this_release_is_refused_in_the_same_words() {
-        let levels = Levels::new(TWO, TWO);
+        let levels = Levels::new(NEW, NEW);
         let ahead = FeatureLevel(FEATURE_LEVEL_MAX.0 + 1);
         let refused = levels.check(OWN, PEER, (ahead, ahead)).unwrap_err();
         let RefusedPeer::OlderRelease { member, .. } = refused else {

@@ -5,7 +5,7 @@ use quorate_wire::api::{ApiErrorKind, CreateShards};
 
 use crate::support::*;
 
-const ONE: FeatureLevel = FeatureLevel(1);
+const OLDEST: FeatureLevel = quorate_coord::FEATURE_LEVEL_MIN;
 const NEWEST: FeatureLevel = quorate_coord::FEATURE_LEVEL_MAX;
 
 async fn reached(cluster: &Cluster, level: FeatureLevel) {
@@ -28,7 +28,7 @@ async fn a_new_cluster_uses_all_that_its_release_has() {
 async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherwise() {
     let mut cluster = Cluster::start_with(3, |config| {
         if config.name == "s2" {
-            config.feature_level_max = ONE;
+            config.feature_level_max = OLDEST;
         }
     })
     .await;
@@ -36,7 +36,7 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
     create_names(&cluster.client(leader).await, &names("held", 3)).await;
     // All have applied this, so all are connected.
     cluster.converge().await;
-    reached(&cluster, ONE).await;
+    reached(&cluster, OLDEST).await;
     let status = cluster.client(1).await.status(TIMEOUT).await.unwrap();
     assert_eq!(
         (
@@ -44,7 +44,7 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
             status.feature_level_allowed,
             status.feature_level_known
         ),
-        (ONE, ONE, NEWEST)
+        (OLDEST, OLDEST, NEWEST)
     );
 
     cluster.kill(1);
@@ -54,7 +54,7 @@ async fn one_server_that_is_told_to_holds_the_level_back_until_it_is_told_otherw
 
     // A level in force stays, even on a server that is configured for a lower one.
     cluster.kill(1);
-    cluster.configs[1].feature_level_max = ONE;
+    cluster.configs[1].feature_level_max = OLDEST;
     cluster.restart(1);
     cluster.leader().await;
     create_names(&cluster.client(1).await, &names("raised", 3)).await;

@@ -2,7 +2,7 @@
 //! times, and `sim` administers.
 
 use quorate_coord::kv::Secret;
-use quorate_coord::{AccessChange, Command, Decision, FEATURE_LEVEL_FIRST};
+use quorate_coord::{AccessChange, Command, Decision};
 use quorate_types::{AccessGrant, AccessRole, Action, ApprovalRule, Principal};
 
 use crate::world::World;
@@ -57,25 +57,20 @@ impl World {
         Command::Decide { change, decision }
     }
 
-    /// In some worlds changes are recorded, as soon as all servers can. Draws nothing, so that the
-    /// other worlds stay the same.
+    /// In some worlds changes are recorded. Draws nothing, so that the other worlds stay the same.
     pub(super) fn turn_record_on(&self) -> Option<Command> {
         let state = self.checkers.full.state();
         let is_due = self.setup.is_recorded
             && !state.record().is_recorded()
-            && state.feature_level() > FEATURE_LEVEL_FIRST
             && self.call_next.is_multiple_of(4);
         let change = AccessChange::Record { is_on: true };
         is_due.then_some(Command::Access { change })
     }
 
-    /// In some worlds access control is turned on, as soon as all servers support it.
+    /// In some worlds access control is turned on.
     pub(super) fn turn_access_on(&self) -> Option<Command> {
         let state = self.checkers.full.state();
-        if !self.setup.is_guarded
-            || state.access().is_guarded()
-            || state.feature_level() == FEATURE_LEVEL_FIRST
-        {
+        if !self.setup.is_guarded || state.access().is_guarded() {
             return None;
         }
         let change = match state.roles().grants().next() {

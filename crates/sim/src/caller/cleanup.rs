@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use quorate_coord::{Command, Decision, NameCommand, Operation, Rule, State, StepPhase};
+use quorate_coord::{Command, Decision, NameCommand, Operation, State, StepPhase};
 use quorate_types::{
-    ElectionPolicy, NodeAdmission, NodeName, OperationOrder, ShardOrder, StepCondition, StepPlace,
-    StepResult,
+    ElectionPolicy, NodeAdmission, NodeName, OperationOrder, ShardOrder, StepPlace, StepResult,
 };
 
 use crate::checkers::best_contender_leads::surely_eligible;
@@ -63,10 +62,7 @@ impl World {
         let lacks_agent = |name| state.agents().present().all(|(node, _)| node != name);
         if let Some(node) = self.nodes.iter().position(|it| lacks_agent(&it.spec.name)) {
             // Another user may have taken the agent's name.
-            if state.access().is_guarded()
-                && state.feature_level().0 >= 3
-                && self.random.u8(..4) == 0
-            {
+            if state.access().is_guarded() && self.random.u8(..4) == 0 {
                 let node = self.nodes[node].spec.name.clone();
                 return Some(self.release_name(node));
             }
@@ -84,15 +80,7 @@ impl World {
                     return Some(steer(OperationOrder::Retry));
                 }
                 let at = blocked_step(&state, found).filter(|_| self.is_calm_for(GRACE))?;
-                // Level 2 cannot skip a step that has begun, but undoes without waiting.
-                let is_leaderless = matches!(
-                    found.plan.steps().nth(at as usize)?.on,
-                    StepPlace::Leader(_)
-                );
-                Some(steer(match state.has(Rule::Planners) || is_leaderless {
-                    true => OperationOrder::Skip(at),
-                    false => OperationOrder::Abort,
-                }))
+                Some(steer(OperationOrder::Skip(at)))
             })
         })
     }
@@ -104,11 +92,6 @@ fn blocked_step(state: &State, operation: &Operation) -> Option<u32> {
     let blocked = steps.find(|(_, (step, planned))| match (&planned.on, step.phase) {
         (StepPlace::Leader(group), StepPhase::Waiting) => {
             state.group(group).and_then(|it| it.holder()).is_none()
-        }
-        _ if !state.has(Rule::Planners)
-            && (operation.undoes || planned.after == StepCondition::Nothing) =>
-        {
-            false
         }
         (StepPlace::Node(node), StepPhase::Waiting) => {
             !operation.plan.limits.may_strand && may_be_needed(state, node)

@@ -1,7 +1,7 @@
 //! Operations, and agents that come and go: sessions offer to work on nodes, and what they report is
 //! drawn. They answer roll calls by keep-alives during the faults, and by offers afterwards.
 
-use quorate_coord::{Command, FEATURE_LEVEL_FIRST, OperationCommand, Rule, State, StepPhase};
+use quorate_coord::{Command, OperationCommand, State, StepPhase};
 use quorate_replica::Request;
 use quorate_types::{
     NodeHealth, OperationLimits, OperationNumber, OperationOrder, OperationPlan, OperationStage,
@@ -17,9 +17,7 @@ impl World {
     /// The next command of who runs operations, in worlds that have any.
     pub(super) fn operation_command(&mut self) -> Option<Command> {
         let state = self.checkers.full.state().clone();
-        let is_due = self.setup.operates
-            && state.feature_level() > FEATURE_LEVEL_FIRST
-            && self.call_next.is_multiple_of(2);
+        let is_due = self.setup.operates && self.call_next.is_multiple_of(2);
         if !is_due {
             return None;
         }
@@ -80,7 +78,7 @@ impl World {
             };
             return Command::OpenSession { ttl_ms, node: None };
         };
-        if self.is_calm() && state.has(Rule::RollCalls) {
+        if self.is_calm() {
             return self.offer(state, session, node);
         }
         Command::OfferSteps {
@@ -107,9 +105,7 @@ impl World {
     /// The next offer that the servers ask of an agent which started after the faults.
     pub(super) fn repeat_offer(&self) -> Option<Command> {
         let state = self.checkers.full.state();
-        let agents = state.agents().present();
-        let mut agents = agents.filter(|_| state.has(Rule::RollCalls));
-        agents.find_map(|(name, agent)| {
+        state.agents().present().find_map(|(name, agent)| {
             let session = state.session(agent.session)?;
             let (_, known) = state.agents().known().find(|(node, _)| *node == name)?;
             let node = self.nodes.iter().position(|it| it.spec.name == *name)?;

@@ -1,6 +1,6 @@
 //! Shards: a caller creates a set, and moves, splits and merges its shards. The nodes host them.
 
-use quorate_coord::{Command, FEATURE_LEVEL_FIRST};
+use quorate_coord::Command;
 use quorate_types::{GroupName, GroupSpec, ShardOrder, ShardSpec};
 
 use crate::world::World;
@@ -14,9 +14,7 @@ impl World {
     /// The next command about shards, in worlds that have any.
     pub(super) fn shard_command(&mut self) -> Option<Command> {
         let state = self.checkers.full.state().clone();
-        let is_due = self.setup.shards > 0
-            && state.feature_level() > FEATURE_LEVEL_FIRST
-            && self.call_next.is_multiple_of(5);
+        let is_due = self.setup.shards > 0 && self.call_next.is_multiple_of(5);
         if !is_due {
             return None;
         }
@@ -37,16 +35,14 @@ impl World {
                 .clone()
         };
         let (from, to) = (node(), node());
-        // Level 2 accepts a merge of shards without replicas, and then never places them.
-        let is_placed = shards.iter().all(|(_, it)| !it.replicas.is_empty());
         let may_grow = shards.len() < self.setup.shards * 2;
         let order = match self.random.u8(..12) {
             0..3 => ShardOrder::Move { shard, from, to },
             3 | 4 => ShardOrder::Rebalance { set: set() },
             5 => ShardOrder::Drain { node: from },
             6..8 => ShardOrder::Fill { node: from },
-            8 if may_grow && is_placed => ShardOrder::Split { shard },
-            9 if is_placed => ShardOrder::Merge { shard },
+            8 if may_grow => ShardOrder::Split { shard },
+            9 => ShardOrder::Merge { shard },
             10 if self.random.u8(..4) == 0 => ShardOrder::Change {
                 set: set(),
                 spec: self.draw_shard_spec(),

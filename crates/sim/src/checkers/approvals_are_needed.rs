@@ -234,8 +234,6 @@ impl Approvals {
             &envelope.command,
             before.cluster_time().max(envelope.cluster_time),
         );
-        // Side effects count from feature level 3 on.
-        let has_effects = before.feature_level().0 >= 3;
         let rule_of = |action: Action| self.rules.get(&action).copied();
         let (named, on) = governed(command).map_or((None, ""), |(it, on)| (rule_of(it), on));
         let rules = self
@@ -246,7 +244,6 @@ impl Approvals {
                     .copied()
                     .filter_map(rule_of),
             )
-            .filter(|_| has_effects)
             .chain(named);
         let needed = rules
             .filter(|_| roles.is_on())
@@ -258,7 +255,7 @@ impl Approvals {
         match (outcome, needed) {
             (Ok(_), Some(_)) => return Some("nobody approved it"),
             (Err(Rejection::NeedsApproval { change, .. }), _) => {
-                let possible = side_effect(command).filter(|_| has_effects && roles.is_on());
+                let possible = side_effect(command).filter(|_| roles.is_on());
                 let possible = possible.and_then(rule_of);
                 let Some(rule) = needed.or(possible) else {
                     return Some("it needs no approval");

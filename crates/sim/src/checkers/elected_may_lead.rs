@@ -1,7 +1,7 @@
 //! Whoever is elected, or chosen as successor, may lead: its session lives and stands in the group,
 //! its node is not cordoned or drained, has the required labels, and stays within its limits
 //! (guarantee 9; `proto/quorate/v1/group.proto`).
-//! From feature level 3 on, a poll's highest answer is a floor, and may put a closed node first.
+//! A poll's highest answer is a floor, and may put a closed node first.
 //! A closed or full node may also get back what it has released, if its successor fails.
 //!
 //! This keeps its own record of nodes, admissions and groups, from the commands in the log. It uses
@@ -46,8 +46,6 @@ pub struct Eligible {
     standing: BTreeMap<GroupName, BTreeSet<SessionId>>,
     /// The elected session of each group, and whether it still prepares.
     held: BTreeMap<GroupKey, (SessionId, bool)>,
-    /// From feature level 3 on, a poll's highest answer comes before cordons and drains.
-    has_floors: bool,
     answers: Answers,
     /// Until when a node may be cooling down in a group, because it was chosen or failed there.
     cooling: BTreeMap<(GroupName, NodeName), ClusterTime>,
@@ -95,7 +93,6 @@ impl Eligible {
             self.answers.on_command(command);
         }
         match command {
-            Some(Command::RaiseFeatureLevel { level }) => self.has_floors |= level.0 >= 3,
             Some(Command::OfferSteps { .. }) => self.has_agents = true,
             // Deadlines fired earlier, and could still elect a session that withdraws here.
             Some(Command::Withdraw { session, groups }) if has_effect => {
@@ -173,10 +170,7 @@ impl Eligible {
                 self.admissions.insert(node.clone(), *admission);
                 self.operated.remove(node);
             }
-            // Below level 3, any command may advance an operation.
-            (Event::NodeChanged { node }, _)
-                if !self.has_floors || matches!(command, Some(Command::Operations(_))) =>
-            {
+            (Event::NodeChanged { node }, Some(Command::Operations(_))) => {
                 self.operated.insert(node.clone());
             }
             (Event::GroupCreated { group }, Some(Command::CreateGroups { groups })) => {
@@ -207,12 +201,10 @@ impl Eligible {
                     if matches!(from, Phase::Vacant | Phase::Polling) =>
                 {
                     let prepares = *to == Phase::Preparing;
-                    let is_needed = self.has_floors
-                        && *from == Phase::Polling
+                    let is_needed = *from == Phase::Polling
                         && self.is_needed(entry, &tenure.key, holder, command)?;
-                    let returns = self.has_floors
-                        && self.has_agents
-                        && self.released_by.session(group) == Some(holder);
+                    let returns =
+                        self.has_agents && self.released_by.session(group) == Some(holder);
                     let verdict = self.on_chosen(group, holder, is_needed || returns);
                     // Fresher data come before limits, unless everything was handed over.
                     if !returns

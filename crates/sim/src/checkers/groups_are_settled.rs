@@ -5,8 +5,7 @@
 use quorate_coord::{Event, Group, Node, State, Step, StepPhase, TenureOf};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, ClusterTime, ElectionPolicy, FeatureLevel, GroupKey, GroupSpec, NodeHealth, NodeName,
-    Phase, SessionId,
+    Cause, ElectionPolicy, GroupKey, GroupSpec, NodeHealth, NodeName, Phase, SessionId,
 };
 
 use super::best_contender_leads::{eligible, surely_electable};
@@ -16,9 +15,6 @@ use crate::step_history::StepHistory;
 /// Counts of what was checked.
 #[derive(Debug, Default)]
 pub struct Settled {
-    /// The latest end of a cool-down that began below feature level 3. Those levels may miss that a
-    /// contender of higher priority has cooled down, and their behaviour is frozen.
-    missable_until: ClusterTime,
     /// Groups that were checked after an entry.
     pub checked: u64,
     /// Failures of nodes that were checked.
@@ -61,11 +57,7 @@ impl Settled {
         for group in after.groups().iter() {
             let earlier = before.group(&group.key.name);
             self.checked += 1;
-            if before.feature_level() < FeatureLevel(3) {
-                let ends = group.cooldowns.iter().map(|it| it.until);
-                self.missable_until = ends.fold(self.missable_until, Ord::max);
-            }
-            if let Some(what) = undone(group, earlier, after, history, self.missable_until) {
+            if let Some(what) = undone(group, earlier, after, history) {
                 return Err(violation(entry, &group.key, what));
             }
         }
@@ -138,7 +130,6 @@ fn undone(
     earlier: Option<&Group>,
     state: &State,
     history: &StepHistory,
-    missable_until: ClusterTime,
 ) -> Option<&'static str> {
     let now = state.cluster_time();
     let tenure = group.tenure.as_ref();
@@ -158,8 +149,8 @@ fn undone(
         node.is_some_and(|node| has_room(node, state))
     };
     // The new half of a split waits for nodes that may still serve its slots.
-    let is_splitting = state.feature_level() >= FeatureLevel(3)
-        && (state.shard_reader().shard(&group.key.name)).is_some_and(|it| it.split_from.is_some());
+    let is_splitting =
+        (state.shard_reader().shard(&group.key.name)).is_some_and(|it| it.split_from.is_some());
     match group.phase {
         Phase::Vacant if is_splitting => None,
         Phase::Vacant if may_grant && group.contenders.keys().any(fits) => {
@@ -187,11 +178,7 @@ fn undone(
             let mut better =
                 better.filter_map(|(session, _)| surely_electable(state, history, group, *session));
             better
-                .any(|node| {
-                    group
-                        .cooldown(&node.spec.name)
-                        .is_none_or(|it| it.until > missable_until)
-                })
+                .any(|node| group.cooldown(&node.spec.name).is_none())
                 .then_some("is led by a contender of lower priority")
         }
         Phase::Polling | Phase::Preparing | Phase::Draining => {
@@ -247,8 +234,7 @@ fn idle_in_vain(group: &Group, state: &State, history: &StepHistory) -> Option<&
         let is_well = !history.may_have_killed(node) && (passes || own().all(|it| it.attempt == 0));
         (is_fit && is_well && !runs && own().any(Step::has_closed_node)).then_some(())
     };
-    let has_last_resorts = state.feature_level() >= FeatureLevel(3);
-    (group.contenders.iter().find_map(is_idle)).filter(|()| has_last_resorts)?;
+    group.contenders.iter().find_map(is_idle)?;
     Some("fell vacant, though a step that runs nothing has a contender")
 }
 

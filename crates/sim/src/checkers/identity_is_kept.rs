@@ -2,7 +2,7 @@
 //! restores. Otherwise its clients would take it for another cluster (protocol, section 7).
 
 use quorate_coord::State;
-use quorate_types::{ClusterIdentity, FeatureLevel, LogIndex, OrNone};
+use quorate_types::{ClusterIdentity, LogIndex, OrNone};
 
 use super::{Verdict, Violation};
 
@@ -52,13 +52,13 @@ impl Identity {
         Self { shown }
     }
 
-    /// The servers have settled at this level.
+    /// The servers have settled.
     ///
     /// # Errors
-    /// If the level promises an identity, and no server has shown one.
-    pub fn on_end(&self, level: FeatureLevel) -> Verdict {
-        if level >= FeatureLevel(4) && self.shown.is_none() {
-            let what = format!("the cluster has settled at level {level} without an identity");
+    /// If no server has shown an identity.
+    pub fn on_end(&self) -> Verdict {
+        if self.shown.is_none() {
+            let what = "the cluster has settled without an identity".to_owned();
             return Err(violation(what));
         }
         Ok(())
@@ -80,8 +80,7 @@ mod tests {
     #[test]
     fn an_identity_that_is_missing_changed_or_lost_is_reported() {
         let mut checker = Identity::default();
-        assert!(checker.on_end(FeatureLevel(3)).is_ok());
-        assert!(checker.on_end(FeatureLevel(4)).is_err());
+        assert!(checker.on_end().is_err());
         let mut show = |index, found: Option<u128>| {
             let verdict = checker.on_shown(0, LogIndex(index), found.map(ClusterIdentity));
             verdict.is_ok()

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use quorate_coord::{NodeSpec, ReplicaPhase, Shard, State};
-use quorate_types::{FeatureLevel, GroupName, NodeName, OperationNumber, ShardSpec};
+use quorate_types::{GroupName, NodeName, OperationNumber, ShardSpec};
 
 use super::{Verdict, Violation};
 
@@ -19,26 +19,14 @@ pub struct Endings {
     pub shards_at_raise: u64,
     /// Operations that were running then.
     pub operations_at_raise: u64,
-    /// Shards that took over another at level 2. That level is frozen, and forgets the replicas
-    /// that were ordered during the merge; raising it repairs them.
-    merged_at_level2: BTreeSet<GroupName>,
-    /// The nodes that were told to host each shard at level 3. Only they are told to delete it.
+    /// The nodes that were told to host each shard. Only they are told to delete it.
     told: BTreeSet<(GroupName, NodeName)>,
 }
 
 impl Endings {
     /// Counts the work that has to continue under a higher feature level.
     pub fn on_committed(&mut self, before: &State, after: &State) {
-        if after.feature_level() >= FeatureLevel(3) {
-            self.merged_at_level2.clear();
-            self.note_told(after);
-        } else if after.shards().changed_at() > before.shards().changed_at() {
-            let ended = before
-                .shard_reader()
-                .iter()
-                .filter(|(name, _)| after.shard_reader().shard(name).is_none());
-            (self.merged_at_level2).extend(ended.filter_map(|(_, it)| it.merges_into.clone()));
-        }
+        self.note_told(after);
         if after.feature_level() > before.feature_level() {
             self.shards_at_raise += before
                 .shard_reader()
@@ -87,18 +75,15 @@ impl Endings {
                 let copies = (0..nodes.len())
                     .filter(|node| has_loaded(*node, name))
                     .filter(|node| {
-                        state.feature_level() < FeatureLevel(3)
-                            || self
-                                .told
-                                .contains(&(name.clone(), nodes[*node].name.clone()))
+                        self.told
+                            .contains(&(name.clone(), nodes[*node].name.clone()))
                     })
                     .count();
                 let is_hosted = shard
                     .replicas
                     .iter()
                     .all(|it| it.phase == ReplicaPhase::Hosted);
-                let is_complete = expected.contains(&copies)
-                    || self.merged_at_level2.contains(name) && copies == shard.replicas.len();
+                let is_complete = expected.contains(&copies);
                 let rests = is_hosted && shard.merges_into.is_none() && is_complete;
                 if !rests && !waits_for_full_node(state, shard) {
                     self.shards.insert(name.clone());

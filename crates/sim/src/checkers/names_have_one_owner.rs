@@ -1,5 +1,5 @@
-//! From feature level 3 on, and while access control is on, only the first user of a node's name
-//! may use it again until it is released (docs/reference/access.md#names-have-owners).
+//! While access control is on, only the first user of a node's name may use it again until it is
+//! released (docs/reference/access.md#names-have-owners).
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,6 @@ use super::{Verdict, Violation};
 pub struct Names {
     owners: BTreeMap<NodeName, Principal>,
     is_guarded: bool,
-    is_level3: bool,
     /// Attempts to use another user's name.
     pub refused: u64,
 }
@@ -44,7 +43,6 @@ impl Names {
                 }
                 _ => {}
             },
-            (Command::RaiseFeatureLevel { level }, Ok(_)) => self.is_level3 |= level.0 >= 3,
             _ => {}
         }
         Ok(())
@@ -59,7 +57,7 @@ impl Names {
                 return violated(format!("{user:?} was refused its own name {name:?}"));
             }
             (Some(_), Err(Rejection::NameOwned { .. })) => self.refused += 1,
-            (None, Ok(_)) if self.is_guarded && self.is_level3 => {
+            (None, Ok(_)) if self.is_guarded => {
                 self.owners.insert(name.clone(), user.clone());
             }
             _ => {}

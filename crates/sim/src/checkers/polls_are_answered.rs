@@ -1,16 +1,15 @@
 //! Under the freshest policy, a poll only elects after all contenders that were asked have
 //! answered, or as many as the policy names (protocol, section 4): a contender without an answer
 //! may have data that nobody else has. After a release at a known position, no answers are needed.
-//! From feature level 3 on, a group without `answers_min` passes over silent contenders only at the
-//! deadline; the answer of the session that released is then enough, too.
+//! A group without `answers_min` passes over silent contenders only at the deadline; the answer of
+//! the session that released is then enough, too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_coord::{Event, State};
 use quorate_replica::AppliedEntry;
 use quorate_types::{
-    Cause, ClusterTime, DirectiveKind, ElectionPolicy, FeatureLevel, Phase, Predecessor,
-    SessionKey, TenureId,
+    Cause, ClusterTime, DirectiveKind, ElectionPolicy, Phase, Predecessor, SessionKey, TenureId,
 };
 
 use super::{Verdict, Violation};
@@ -75,15 +74,14 @@ impl Polls {
                     let answered = self.answered.remove(&tenure.key).unwrap_or_default();
                     let group = state.group(&tenure.key.group);
                     let deadline = self.deadlines.remove(&tenure.key);
-                    let awaits_all = state.feature_level() >= FeatureLevel(3)
-                        && group.is_some_and(|it| {
-                            !matches!(
-                                it.spec.policy,
-                                ElectionPolicy::Freshest {
-                                    answers_min: Some(_)
-                                }
-                            )
-                        });
+                    let awaits_all = group.is_some_and(|it| {
+                        !matches!(
+                            it.spec.policy,
+                            ElectionPolicy::Freshest {
+                                answers_min: Some(_)
+                            }
+                        )
+                    });
                     let is_overdue = deadline.is_some_and(|it| it <= entry.cluster_time);
                     let has_leader = (self.released_by.session(&tenure.key.group_key()))
                         .is_some_and(|id| answered.iter().any(|it| it.id == id));

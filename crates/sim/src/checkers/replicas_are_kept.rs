@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_coord::{Command, Replica, ReplicaPhase, Shard, State};
 use quorate_replica::AppliedEntry;
-use quorate_types::{FeatureLevel, GroupName, NodeName, SLOTS, Slots};
+use quorate_types::{GroupName, NodeName, SLOTS, Slots};
 
 use super::{Verdict, Violation};
 
@@ -133,10 +133,7 @@ impl Replicas {
             })
         };
         self.update_floors(state);
-        // Level 2 is frozen.
-        if before.feature_level() >= FeatureLevel(3)
-            && let Some((shard, node)) = barred(command, before, state)
-        {
+        if let Some((shard, node)) = barred(command, before, state) {
             return broken(format!("{node} keeps {shard}, but can never lead it again"));
         }
         if before.shards().changed_at() == state.shards().changed_at() {

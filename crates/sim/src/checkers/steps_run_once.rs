@@ -9,7 +9,7 @@ use quorate_coord::{
 use quorate_replica::AppliedEntry;
 use quorate_types::NodeAdmission::Open;
 use quorate_types::{
-    FeatureLevel, FencingToken, NodeName, OperationNumber, StepCondition, StepPlace, StepResult,
+    FencingToken, NodeName, OperationNumber, StepCondition, StepPlace, StepResult,
 };
 
 use super::replicas_are_kept::asked;
@@ -95,8 +95,7 @@ fn out_of_turn(
         .find_map(|(at, (step, (stage, planned)))| {
             let began = began(before, number, at, step);
             let is_ordered = step.attempt > old.steps[at].attempt;
-            let drains = planned.after == StepCondition::Drained
-                && (!operation.undoes || before.feature_level() >= FeatureLevel(3));
+            let drains = planned.after == StepCondition::Drained;
             let why = if began && old.paused.is_some() && operation.paused.is_some() {
                 "began during a pause"
             } else if began && !operation.undoes && open_stage != Some(stage) {
@@ -188,10 +187,7 @@ impl Steps {
             for (at, (step, planned)) in steps.enumerate() {
                 let began = began(before, number, at, step);
                 if began
-                    && match before.feature_level() >= FeatureLevel(3) {
-                        true => matches!(planned.on, StepPlace::Node(_)),
-                        false => planned.after != StepCondition::Nothing && !operation.undoes,
-                    }
+                    && matches!(planned.on, StepPlace::Node(_))
                     && !operation.plan.limits.may_strand
                     && let Some(shard) = step
                         .node
