@@ -1,8 +1,9 @@
 //! `cargo xtask upgrade`: upgrades a released cluster to this program and back, under load.
 //!
 //! Fails if writes pause too long, states differ or anything is lost. Servers are real processes on
-//! loopback, stopped with SIGTERM as operators do. If the release has them, access control and the
-//! audit log are on, shards move, and an operation runs throughout.
+//! loopback, stopped with SIGTERM as operators do. Access control and the audit log are on, shards
+//! move, and an operation runs throughout. Half of the nodes and agents run the released program,
+//! and so its SDK.
 //!
 //! If this program has a higher feature level, the level rises at the end, and the released program
 //! must refuse the data. Otherwise it must rejoin the cluster.
@@ -91,8 +92,8 @@ struct Bench {
     asker: Asker,
     load: Load,
     clients: Clients,
-    /// `None` for a release of feature level 1.
-    service: Option<(Shards, Operation)>,
+    shards: Shards,
+    operation: Operation,
     steps: Vec<(String, Duration)>,
 }
 
@@ -104,24 +105,18 @@ impl Bench {
         settle(&asker).await?;
         servers.held_level = feature_level(&servers, "possible")?;
         expect_level(&servers, servers.held_level).await?;
-        let has_service = servers.held_level >= 2;
-        if has_service {
-            access::enable(&mut servers).await?;
-        }
+        access::enable(&mut servers).await?;
         let clients = Clients::start(&servers).await?;
-        let mut service = None;
-        if has_service {
-            let shards = Shards::start(&servers).await?;
-            let operation = Operation::start(&servers, &shards).await?;
-            service = Some((shards, operation));
-        }
+        let shards = Shards::start(&servers).await?;
+        let operation = Operation::start(&servers, &shards).await?;
         let load = Load::start(servers.addresses(), pace);
         Ok(Self {
             servers,
             asker,
             load,
             clients,
-            service,
+            shards,
+            operation,
             steps: Vec::new(),
         })
     }
@@ -136,15 +131,11 @@ impl Bench {
         }
         self.cross_snapshots().await?;
         let has_risen = self.raise_level().await?;
-        if let Some((shards, operation)) = &mut self.service {
-            operation.finish().await?;
-            shards.finish().await?;
-        }
+        self.operation.finish().await?;
+        self.shards.finish().await?;
         // Restarts from data of the new level, and compares the states that it led to.
         self.exchange(0, Release::This { is_held: false }).await?;
-        if self.service.is_some() {
-            access::verify_audit_log(&self.servers).await?;
-        }
+        access::verify_audit_log(&self.servers).await?;
         if !has_risen {
             self.exchange(2, released).await?;
         }
@@ -185,9 +176,7 @@ impl Bench {
             bench.servers.start_one(at, to)?;
             settle(&bench.asker).await?;
             bench.compare_states(at).await?;
-            if bench.service.is_some() {
-                access::check(&bench.servers)?;
-            }
+            access::check(&bench.servers)?;
             sleep(MIXED).await;
             anyhow::Ok(())
         })
@@ -250,14 +239,10 @@ impl Bench {
         if level < self.servers.held_level {
             bail!("this program's feature level {level} is below the release's");
         }
-        if let Some((shards, _)) = &mut self.service {
-            shards.pause_loads().await?;
-        }
+        self.shards.pause_loads().await?;
         self.exchange(2, free).await?;
         expect_level(&self.servers, level).await?;
-        if let Some((shards, _)) = &self.service {
-            shards.resume_loads();
-        }
+        self.shards.resume_loads();
         Ok(level > self.servers.held_level)
     }
 

@@ -6,15 +6,12 @@ use std::process::Command;
 use super::Programs;
 use crate::programs;
 
-/// The commits of the releases, the newest first.
-const RELEASES: [&str; 3] = ["61c5b23", "8fac92f", "feae501"];
+/// The commit of the last release, 0.4.0.
+const RELEASE: &str = "6513855";
 
 /// Upgrades a cluster from the released program to this one and back, under load.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The release to start from.
-    #[arg(long, value_name = "COMMIT", default_value = RELEASES[0], value_parser = RELEASES, conflicts_with = "released")]
-    from: String,
     /// The released program (default: built from git's history, below target/).
     #[arg(long, value_name = "PATH")]
     released: Option<PathBuf>,
@@ -32,7 +29,7 @@ impl Options {
         Ok(Programs {
             released: match &self.released {
                 Some(path) => programs::quorate(Some(path), "release")?,
-                None => build_released(&self.from)?,
+                None => build_released()?,
             },
             this: programs::quorate(self.quorate.as_deref(), "release")?,
         })
@@ -40,13 +37,13 @@ impl Options {
 }
 
 /// Builds the released commit in a git worktree of its own.
-fn build_released(commit: &str) -> anyhow::Result<PathBuf> {
+fn build_released() -> anyhow::Result<PathBuf> {
     let root = programs::root();
-    let tree = root.join("target/released").join(commit);
+    let tree = root.join("target/released").join(RELEASE);
     if !tree.join("Cargo.toml").exists() {
         let mut command = Command::new("git");
         command.args(["worktree", "add", "--force", "--detach"]);
-        programs::run(command.arg(&tree).arg(commit).current_dir(&root))?;
+        programs::run(command.arg(&tree).arg(RELEASE).current_dir(&root))?;
     }
     programs::build(&tree, &root.join("target/released/target"), "release")
 }
@@ -60,14 +57,7 @@ fn words_name_the_released_program() {
     let options = parse("--released /old --keep-logs").unwrap();
     assert_eq!(options.released, Some(PathBuf::from("/old")));
     assert!(options.keep_logs && options.quorate.is_none());
-    assert_eq!(parse("--keep-logs").unwrap().from, "61c5b23");
-    assert_eq!(parse("--from feae501").unwrap().from, "feae501");
-    for wrong in [
-        "--from main",
-        "--from feae501 --released /old",
-        "--released",
-        "--relaesed /old",
-    ] {
+    for wrong in ["--released", "--relaesed /old"] {
         assert!(parse(wrong).is_err(), "{wrong}");
     }
 }

@@ -53,7 +53,7 @@ impl Servers {
             processes: quorate_kit::Servers::new(layout),
             releases: vec![Release::Released; 3],
             starts: vec![0; 3],
-            held_level: 1,
+            held_level: 0,
             token: None,
         };
         for at in 0..3 {
