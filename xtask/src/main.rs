@@ -13,7 +13,6 @@ mod manifest;
 mod mutants;
 mod package;
 mod pages;
-mod semver;
 mod sources;
 mod subsystems;
 mod workspace;
@@ -36,7 +35,6 @@ enum Task {
     Fix,
     Mutants(mutants::Options),
     Fuzz(fuzz::Options),
-    Semver(semver::Options),
     Crashtest(crashtest::Options),
     /// Sends the same random operations to a real etcd and to Quorate, and compares the answers.
     #[command(disable_help_flag = true)]
@@ -90,7 +88,6 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::Fix => fix(),
         Task::Mutants(options) => mutants::run(&options),
         Task::Fuzz(options) => fuzz::run(&options),
-        Task::Semver(options) => semver::run(&options),
         Task::Crashtest(options) => crashtest::run(&options),
         Task::EtcdDiff(trial) => try_servers("etcd-diff", &trial),
         Task::ZookeeperDiff(trial) => try_servers("zookeeper-diff", &trial),

@@ -363,7 +363,7 @@ impl Client {
                 // An etcd server does not know the call, but it answers.
                 Ok(Err(error)) => match error.kind {
                     ApiErrorKind::Unreachable => false,
-                    // Servers before 0.4.0 ignore the identity, so they must get no write.
+                    // The answer did not confirm the identity, so this server must get no write.
                     ApiErrorKind::UnknownOutcome => self.identity().is_none(),
                     _ => true,
                 },

@@ -2,11 +2,16 @@
 
 use std::sync::{Arc, Mutex};
 
+use quorate_types::{DriftBound, NodeName};
+use quorate_wire::ProofKeys;
 use quorate_wire::api::*;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
+
+/// The node to which every session belongs.
+pub(crate) const NODE: &str = "n1";
 
 type Created = Box<dyn FnMut(CreateGroups) -> Result<Done, ApiError> + Send>;
 
@@ -109,88 +114,86 @@ fn not_scripted<T>() -> Result<T, ApiError> {
     ))
 }
 
-#[tonic::async_trait]
-impl Api for Script {
-    async fn node(
-        &self,
-        _: Caller,
-        up: ApiStream<NodeUp>,
-    ) -> Result<ApiStream<NodeDown>, ApiError> {
-        let (down, down_rx) = mpsc::channel(64);
-        let _ = self.nodes.send(Conn { up, down });
-        Ok(Box::pin(ReceiverStream::new(down_rx)))
-    }
-
-    async fn watch_groups(
-        &self,
-        _: Caller,
-        request: WatchGroups,
-    ) -> Result<ApiStream<WatchItem>, ApiError> {
-        let (items, items_rx) = mpsc::channel(64);
-        let _ = self.watches.send(Watching { request, items });
-        Ok(Box::pin(ReceiverStream::new(items_rx)))
-    }
-
-    async fn create_groups(&self, _: Caller, request: CreateGroups) -> Result<Done, ApiError> {
+impl Script {
+    fn create_groups(&self, request: CreateGroups) -> Result<Done, ApiError> {
         (self.created.lock().unwrap())(request)
     }
 
-    async fn update_group(&self, _: Caller, _: UpdateGroup) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn delete_group(&self, _: Caller, _: DeleteGroup) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn get_group(&self, _: Caller, _: GetGroup) -> Result<GroupDetail, ApiError> {
-        not_scripted()
-    }
-
-    async fn list_groups(&self, _: Caller, _: ListGroups) -> Result<GroupPage, ApiError> {
-        not_scripted()
-    }
-
-    async fn explain_group(&self, _: Caller, _: ExplainGroup) -> Result<Explanation, ApiError> {
-        not_scripted()
-    }
-
-    async fn transfer_group(&self, _: Caller, _: TransferGroup) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn abort_transfer(&self, _: Caller, _: AbortTransfer) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn rebalance(&self, _: Caller, _: Rebalance) -> Result<Moving, ApiError> {
-        not_scripted()
-    }
-
-    async fn list_nodes(&self, _: Caller, _: Freshness) -> Result<NodeList, ApiError> {
-        not_scripted()
-    }
-
-    async fn admit_node(&self, _: Caller, _: AdmitNode) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn revoke_session(&self, _: Caller, _: RevokeSession) -> Result<Done, ApiError> {
-        not_scripted()
-    }
-
-    async fn status(&self, _: Caller) -> Result<ServerStatus, ApiError> {
-        not_scripted()
-    }
-
-    async fn change_members(&self, _: Caller, _: ChangeMembers) -> Result<Membership, ApiError> {
-        not_scripted()
-    }
-    async fn transfer_leader(&self, _: Caller, _: TransferLeader) -> Result<(), ApiError> {
-        not_scripted()
-    }
-
-    async fn contract(&self, _: Caller) -> Result<Contract, ApiError> {
-        not_scripted()
+    /// Adds what a server tells of the session's node.
+    fn complete(down: NodeDown) -> SessionDown {
+        match down {
+            NodeDown::Opened { .. } => {
+                SessionDown::Opened(down, DriftBound::default(), NodeName::new(NODE).ok())
+            }
+            _ => SessionDown::Plain(down),
+        }
     }
 }
+
+/// The table needs one word for each type.
+type Warnings = Vec<Warning>;
+
+macro_rules! answer {
+    ($script:ident create_groups $request:ident) => {
+        $script.create_groups($request)
+    };
+    ($($other:tt)*) => {
+        not_scripted()
+    };
+}
+
+macro_rules! scripted {
+    ($streams:tt $(
+        $(#[$doc:meta])* $rpc:ident $policy:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt;
+    )*) => {
+        #[tonic::async_trait]
+        impl Api for Script {
+            async fn node(
+                &self,
+                _: Caller,
+                _: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<NodeDown>, ApiError> {
+                not_scripted()
+            }
+
+            async fn session(
+                &self,
+                _: Caller,
+                up: ApiStream<NodeUp>,
+            ) -> Result<ApiStream<SessionDown>, ApiError> {
+                let (down, down_rx) = mpsc::channel(64);
+                let _ = self.nodes.send(Conn { up, down });
+                let down = ReceiverStream::new(down_rx);
+                Ok(Box::pin(down.map(|message| message.map(Self::complete))))
+            }
+
+            async fn watch_groups(
+                &self,
+                _: Caller,
+                request: WatchGroups,
+            ) -> Result<ApiStream<WatchItem>, ApiError> {
+                let (items, items_rx) = mpsc::channel(64);
+                let _ = self.watches.send(Watching { request, items });
+                Ok(Box::pin(ReceiverStream::new(items_rx)))
+            }
+
+            async fn watch_routes(
+                &self,
+                _: Caller,
+                _: WatchRoutes,
+            ) -> Result<ApiStream<RouteUpdate>, ApiError> {
+                not_scripted()
+            }
+
+            $(async fn $method(
+                &self,
+                _: Caller,
+                $(_request: $request,)?
+            ) -> Result<$answer, ApiError> {
+                answer!(self $method _request)
+            })*
+        }
+    };
+}
+quorate_wire::native_calls!(scripted);

@@ -60,7 +60,7 @@ impl Session {
     /// were refused, by their places.
     ///
     /// # Errors
-    /// `SessionLost`: open a new session. `Invalid`: the cluster is below feature level 3.
+    /// `SessionLost`: open a new session.
     pub async fn report_replicas(
         &self,
         reports: &[ReplicaReport],

@@ -8,7 +8,6 @@ use quorate_client::{
     Client, GroupName, NodeName, OperationPlan, OperationStage, OperationStep, PRIMARY_ROLE,
     ROLE_LABEL, STEPS_DOWN_LABEL, StepCondition, StepPlace,
 };
-use quorate_types::FeatureLevel;
 
 use crate::exit::{Code, Failure};
 
@@ -128,9 +127,8 @@ fn label_of<'a>(agent: &'a AgentDetail, label: &str) -> anyhow::Result<&'a Strin
     })
 }
 
-/// Refuses a plan that could never finish, and warns of what may be a mistake. Returns the servers'
-/// feature level.
-pub async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<FeatureLevel> {
+/// Refuses a plan that could never finish, and warns of what may be a mistake.
+pub async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<()> {
     let found = client.describe_operations(None).await?;
     let agents: BTreeMap<_, _> = found.agents.iter().map(|it| (&it.view.node, it)).collect();
     let commands: BTreeSet<_> = agents.values().flat_map(|it| &it.view.commands).collect();
@@ -190,14 +188,12 @@ pub async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<Feat
         "unavailable",
         "see `quorate op agents --all`, `op exclude` and `op forget`",
     );
-    if found.feature_level.0 >= 3 {
-        warn(
-            undrained.into_iter(),
-            "not drained, because no process has a session by that name",
-            "compare `quorate node list`, or pass `--no-drain`",
-        );
-    }
-    Ok(found.feature_level)
+    warn(
+        undrained.into_iter(),
+        "not drained, because no process has a session by that name",
+        "compare `quorate node list`, or pass `--no-drain`",
+    );
+    Ok(())
 }
 
 fn warn<'a>(nodes: impl Iterator<Item = &'a NodeName>, what: &str, way_out: &str) {

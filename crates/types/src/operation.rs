@@ -30,7 +30,7 @@ pub struct OperationStage {
     /// For people.
     pub name: String,
     /// Once one of its steps has begun, the operation can no longer be undone.
-    #[serde(default, alias = "is-final")]
+    #[serde(default)]
     pub is_final: bool,
     /// The steps.
     pub steps: Vec<OperationStep>,

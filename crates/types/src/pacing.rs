@@ -31,7 +31,7 @@ pub struct OperationPacing {
     /// Refuse the plan unless it has a step on the leader of each group with this prefix.
     pub covers: Option<String>,
     /// How long the first restarted node must stay well before another is taken, and so must a
-    /// node that fails after its step; 0: do not wait. It needs feature level 4.
+    /// node that fails after its step; 0: do not wait.
     // The released encoding has no room for it, so commands and snapshots carry it apart.
     #[serde(skip)]
     pub settle_ms: u64,

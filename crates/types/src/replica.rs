@@ -313,7 +313,7 @@ pub enum ReplicaReport {
         /// The shard.
         shard: ShardKey,
     },
-    /// Which of the leader's followers lag. Below feature level 4 its whole request is refused.
+    /// Which of the leader's followers lag.
     Lag {
         /// The shard.
         shard: ShardKey,

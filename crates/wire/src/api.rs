@@ -96,12 +96,11 @@ pub(crate) type Warnings = Vec<Warning>;
 macro_rules! api_trait {
     ($streams:tt $(
         $(#[$doc:meta])* $rpc:ident $policy:tt
-        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt;
     )*) => {
         /// The calls that a server implements. Requests have been validated: names, sizes and
         /// limits are right.
         #[tonic::async_trait]
-        #[expect(unused_variables, reason = "the defaults ignore their arguments")]
         pub trait Api: Send + Sync + 'static {
             /// The stream of one session. `up` ends when the node disconnects. An error in it is a
             /// message that could not be decoded.
@@ -131,38 +130,16 @@ macro_rules! api_trait {
                 &self,
                 caller: Caller,
                 request: WatchRoutes,
-            ) -> Result<ApiStream<RouteUpdate>, ApiError> {
-                refuse(NO_REPLICAS)
-            }
+            ) -> Result<ApiStream<RouteUpdate>, ApiError>;
             $(
                 $(#[$doc])*
                 async fn $method(
                     &self,
                     caller: Caller,
                     $(request: $request,)?
-                ) -> Result<$answer, ApiError> $default
+                ) -> Result<$answer, ApiError>;
             )*
         }
     };
 }
 crate::native_calls!(api_trait);
-
-/// The answer of an implementation that predates a call.
-fn refuse<T>(reason: &str) -> Result<T, ApiError> {
-    Err(ApiError::invalid(reason))
-}
-
-const NO_ACCESS: &str = "this server has no access control";
-const NO_CONSOLE: &str = "this server has no console";
-const NO_DIVERGENCES: &str = "this server records no divergences";
-const NO_HISTORY: &str = "this server keeps no history";
-const NO_KEY_HISTORY: &str = "this server keeps no history of keys";
-const NO_MODES: &str = "this server has no modes and rate limits";
-const NO_OPERATIONS: &str = "this server runs no operations";
-const NO_PROOFS: &str = "this server signs no proofs";
-const NO_RECORD: &str = "this server keeps no record";
-const NO_TEAMS: &str = "this server knows no teams of nodes";
-const NO_REPLICAS: &str = "this server has no replica sets";
-const NO_SHARDS: &str = "this server has no shards";
-const NO_TREE: &str = "this server has no ZooKeeper tree";
-const TOO_OLD: &str = "this server is older than 0.3.0";

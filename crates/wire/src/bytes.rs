@@ -71,7 +71,7 @@ macro_rules! unless_shared {
 macro_rules! messages {
     ($streams:tt $(
         $(#[$doc:meta])* $rpc:ident $policy:tt
-        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt;
     )*) => {
         $($(unless_shared!($request: request::$rpc);)?)*
         $(unless_shared!($answer: reply::$rpc);)*

@@ -399,7 +399,7 @@ macro_rules! message {
 macro_rules! unary_methods {
     ($streams:tt $(
         $(#[$doc:meta])* $rpc:ident $policy:tt
-        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt;
     )*) => {
         impl ApiClient {$(
             $(#[$doc])*

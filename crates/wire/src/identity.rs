@@ -4,7 +4,6 @@
 //! of another cluster refuses the request before it does anything. The check is part of the
 //! channel, so that it covers every call of both APIs.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -19,12 +18,10 @@ use tower::Service;
 use crate::api::{ApiError, ApiErrorKind};
 use crate::convert::{CODE_KEY, status_of};
 
-/// The header with an identity, [`IDENTITY_UNKNOWN`] or [`IDENTITY_NONE`].
+/// The header with an identity, or [`IDENTITY_UNKNOWN`].
 pub static IDENTITY_HEADER: HeaderName = HeaderName::from_static("quorate-cluster-identity");
 /// The header's value while the sender knows no identity.
 pub const IDENTITY_UNKNOWN: &str = "unknown";
-/// The header's value for a cluster below feature level 4. A server with an identity refuses it.
-pub const IDENTITY_NONE: &str = "none";
 
 /// How long an endpoint counts as another cluster's. Longer than a round of retries.
 const FOREIGN_FOR: Duration = Duration::from_secs(10);
@@ -44,10 +41,6 @@ pub fn identity_value(identity: Option<ClusterIdentity>) -> HeaderValue {
 #[derive(Debug)]
 pub struct ExpectedCluster {
     identity: SetOnce<(ClusterIdentity, HeaderValue)>,
-    /// Whether a server has answered whose cluster is below feature level 4.
-    has_met_older: AtomicBool,
-    /// Whether an outvoted endpoint has shown an identity. The cluster may have got one meanwhile.
-    is_contested: AtomicBool,
     /// When an answer was last refused, and why.
     last_refusal: Mutex<Option<(Instant, String)>>,
     endpoints: Vec<Endpoint>,
@@ -61,8 +54,6 @@ struct Endpoint {
     address: String,
     /// When it last answered as another cluster.
     foreign_at: Mutex<Option<Instant>>,
-    /// Most endpoints had no identity, and it was not among them. The client learns none from it.
-    is_outvoted: AtomicBool,
 }
 
 impl ExpectedCluster {
@@ -75,8 +66,6 @@ impl ExpectedCluster {
         });
         Arc::new(Self {
             identity: SetOnce::new_with(identity.map(|it| (it, identity_value(Some(it))))),
-            has_met_older: AtomicBool::new(false),
-            is_contested: AtomicBool::new(false),
             last_refusal: Mutex::default(),
             endpoints: endpoints.collect(),
         })
@@ -99,22 +88,6 @@ impl ExpectedCluster {
         drop(self.identity.set((identity, value)));
     }
 
-    /// Whether a server has answered whose cluster is too old for an identity.
-    #[must_use]
-    pub fn has_met_older(&self) -> bool {
-        self.has_met_older.load(Ordering::Relaxed)
-    }
-
-    /// Passes over this endpoint while it has an identity, and the client knows none.
-    pub fn outvote(&self, at: usize) {
-        (self.endpoints[at].is_outvoted).store(true, Ordering::Relaxed);
-    }
-
-    /// Whether the endpoints must be asked for their identities again. Resets that.
-    pub fn take_contested(&self) -> bool {
-        self.is_contested.swap(false, Ordering::Relaxed)
-    }
-
     /// Why an endpoint's answer was refused, if that was recently.
     #[must_use]
     pub fn last_refusal(&self) -> Option<String> {
@@ -122,13 +95,10 @@ impl ExpectedCluster {
         (at.elapsed() < FOREIGN_FOR).then_some(why)
     }
 
-    /// The identity in a request to this endpoint, and its header.
-    fn header_for(&self, at: usize) -> (Option<ClusterIdentity>, HeaderValue) {
+    /// The identity in a request, and its header.
+    fn header(&self) -> (Option<ClusterIdentity>, HeaderValue) {
         match self.identity.get() {
             Some((identity, value)) => (Some(*identity), value.clone()),
-            None if self.endpoints[at].is_outvoted.load(Ordering::Relaxed) => {
-                (None, HeaderValue::from_static(IDENTITY_NONE))
-            }
             None => (None, identity_value(None)),
         }
     }
@@ -146,15 +116,7 @@ impl ExpectedCluster {
         // A proxy's own errors have no identity either.
         let is_servers = answer.status() == StatusCode::OK
             && (code.is_some() || !headers.contains_key("grpc-status"));
-        let value = headers.get(&IDENTITY_HEADER);
-        if value.map_or(is_servers, |it| it == IDENTITY_NONE) {
-            self.has_met_older.store(true, Ordering::Relaxed);
-        }
-        if is_refused && sent.is_none() {
-            self.is_contested.store(true, Ordering::Relaxed);
-            return Err(self.note_foreign(at, "it has an identity, but most endpoints have none"));
-        }
-        let Some(value) = value else {
+        let Some(value) = headers.get(&IDENTITY_HEADER) else {
             let is_unknown_call = answer.status() == StatusCode::NOT_FOUND
                 || headers
                     .get("grpc-status")
@@ -165,9 +127,9 @@ impl ExpectedCluster {
             }
             return match sent.filter(|_| is_servers) {
                 None => Ok(()),
-                // Such a server has ignored the request's header too.
+                // The request's header may have been dropped too.
                 Some(ours) => Err(ApiError::unknown_outcome(format!(
-                    "{} does not confirm the cluster identity {ours}: it runs a release before 0.4.0, or a proxy drops the header `{IDENTITY_HEADER}`",
+                    "{} does not confirm the cluster identity {ours}: a proxy may be dropping the header `{IDENTITY_HEADER}`",
                     self.endpoints[at].address
                 ))),
             };
@@ -240,7 +202,7 @@ impl Service<Request<Body>> for Channel {
         let Some((expected, at)) = self.expected.clone() else {
             return Box::pin(self.transport.call(request));
         };
-        let (sent, value) = expected.header_for(at);
+        let (sent, value) = expected.header();
         request.headers_mut().insert(&IDENTITY_HEADER, value);
         let answer = self.transport.call(request);
         Box::pin(async move {
@@ -292,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_ignores_the_header_is_believed_only_by_a_client_without_an_identity() {
+    fn an_answer_without_the_header_is_believed_only_by_a_client_without_an_identity() {
         let endpoints = || vec!["a".to_owned()];
         assert_eq!(
             check(&ExpectedCluster::new(None, endpoints()), 0, &[]),

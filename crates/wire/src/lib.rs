@@ -28,9 +28,7 @@ pub use connection::{PolledLast, Unvectored};
 pub use convert::{error_of, never_sent, shorten_message, without_etcd_prefix};
 pub use erased::{AnyMessage, Encoded, Erased};
 pub use files::{rename_durably, strip_bom};
-pub use identity::{
-    Channel, ExpectedCluster, IDENTITY_HEADER, IDENTITY_NONE, IDENTITY_UNKNOWN, identity_value,
-};
+pub use identity::{Channel, ExpectedCluster, IDENTITY_HEADER, IDENTITY_UNKNOWN, identity_value};
 pub use proof::{ProofError, ProofKeys, TenureProof, issuer};
 pub use request_size::{request_items_max, set_memory_limit};
 pub use resolver::resolve;

@@ -117,7 +117,7 @@ enum Handler {
 macro_rules! handlers {
     ($streams:tt $(
         $(#[$doc:meta])* $rpc:ident $policy:tt
-        fn $method:ident($($request:ident)?) -> $answer:tt $default:tt
+        fn $method:ident($($request:ident)?) -> $answer:tt;
     )*) => {
         #[expect(unused_variables, reason = "some requests are empty")]
         fn handler(rpc: Native) -> Handler {

@@ -60,7 +60,7 @@ func (d *driver[L]) sendReports(ctx context.Context) error {
 		if err := d.send(ctx, others); err != nil && ctx.Err() == nil && !isSessionOver(err) {
 			return err
 		}
-		// Servers below feature level 4 refuse these. The leader repeats them while members lag.
+		// A failure is harmless: the leader repeats these while members lag.
 		if err := d.send(ctx, lags); err != nil {
 			d.host.logger.Debug("quorate: cannot report the members that lag", "error", err)
 		}

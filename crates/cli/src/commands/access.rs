@@ -199,13 +199,7 @@ impl AccessArgs {
             }
             Verb::SetPassword { user: name } => {
                 let password = password(name).await?;
-                let level = client.status().await?.feature_level;
                 client.kv().change_password(name, &password).await?;
-                if level.0 < 3 {
-                    output::note(
-                        "note: below feature level 3, a user without a password keeps none",
-                    );
-                }
                 let said = format!("the password of `{name}` is changed");
                 context.done(&json!({ "user": name }), &said)
             }

@@ -2,8 +2,8 @@
 
 use std::num::ParseIntError;
 
+use quorate_client::Client;
 use quorate_client::api::{NodeView, TreeSession};
-use quorate_client::{Client, ErrorKind};
 use quorate_types::{NodeName, Principal, SessionId};
 use serde::Serialize;
 
@@ -110,11 +110,7 @@ impl Listed {
 
 async fn all_sessions(client: &Client) -> anyhow::Result<Vec<Listed>> {
     let nodes = client.list_nodes().await?.nodes;
-    let clients = match client.list_tree_sessions().await {
-        // An older server does not know the call, and has no such sessions.
-        Err(error) if *error.kind() == ErrorKind::Invalid => Vec::new(),
-        listed => listed?,
-    };
+    let clients = client.list_tree_sessions().await?;
     let mut sessions = Vec::from_iter(nodes.into_iter().filter_map(Listed::of_node));
     sessions.extend(clients.into_iter().map(Listed::of_client));
     sessions.sort_by_key(|session| session.id);

@@ -6,7 +6,7 @@ use quorate_client::api::{
     ApiErrorKind, ElectionPolicy, ReplicaStatus, ReplicaView, SetHealth, ShardHostView, ShardList,
     ShardView,
 };
-use quorate_client::{ErrorKind, GroupName, ShardMove, ShardOrder, ShardSpec};
+use quorate_client::{GroupName, ShardMove, ShardOrder, ShardSpec};
 use serde::Serialize;
 
 use crate::context::{Context, group_name, node_name, word};
@@ -58,7 +58,6 @@ enum Verb {
         careful: Careful,
     },
     /// Let a drained node host shards again.
-    #[command(alias = "fill")]
     Undrain {
         /// The node.
         node: String,
@@ -360,11 +359,7 @@ async fn list_sets(context: &Context) -> anyhow::Result<u8> {
     }
     let client = context.client()?;
     let list = client.list_shards(None).await?;
-    let health = match client.shard_health().await {
-        // A server of 0.2.0.
-        Err(error) if *error.kind() == ErrorKind::Invalid => Vec::new(),
-        health => health?,
-    };
+    let health = client.shard_health().await?;
     let (list, health) = (&list, &health[..]);
     context.print(&Shown { list, health }, |_| {
         print_sets(list, health)?;

@@ -294,7 +294,6 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     };
     match answer {
         Ok(status) => {
-            // Older servers do not know these calls.
             let (warnings, tree) = tokio::join!(
                 tokio::time::timeout(timeout, client.warnings()),
                 tokio::time::timeout(timeout, client.tree_status()),

@@ -299,12 +299,9 @@ impl Client {
     /// `Retry`: no such server answered in time.
     pub async fn current_status(&self) -> Result<ServerStatus, Error> {
         self.read_with("read the status", |api, timeout| async move {
-            // Any linearizable read makes this server catch up, and this one is small. Servers of
-            // feature level 1 lack the call, and answer `Invalid`.
-            match api.list_keys(ListKeys::default(), timeout).await {
-                Err(error) if error.kind != ApiErrorKind::Invalid => Err(error),
-                _ => api.status(timeout).await,
-            }
+            // Any linearizable read makes this server catch up, and this one is small.
+            api.list_keys(ListKeys::default(), timeout).await?;
+            api.status(timeout).await
         })
         .await
     }
@@ -313,7 +310,7 @@ impl Client {
     /// server, use a client with that endpoint alone.
     ///
     /// # Errors
-    /// `Retry`: no server answers. `Invalid`: the server is older than 0.3.0.
+    /// `Retry`: no server answers.
     pub async fn warnings(&self) -> Result<Vec<Warning>, Error> {
         self.read_with("read the warnings", |api, timeout| async move {
             api.list_warnings(timeout).await
@@ -482,7 +479,7 @@ impl Client {
     /// Reads all keys that the servers have had, to verify checkpoints of the audit log.
     ///
     /// # Errors
-    /// `Invalid`: the server is older than 0.3.0.
+    /// `Retry`: no server answered in time.
     pub async fn key_history(&self) -> Result<quorate_wire::api::KeyHistory, Error> {
         let (what, request) = ("read the history of keys", ListKeys::default());
         self.read(what, ApiClient::list_key_history, request).await
@@ -525,13 +522,8 @@ impl Client {
             items_max,
             about: about.cloned(),
         };
-        let queried = self.read("read the audit log", ApiClient::query_record, request);
-        match queried.await {
-            Err(error) if super::operations::may_be_too_new(&error) => {
-                self.read_record(from, items_max, about).await
-            }
-            queried => queried,
-        }
+        self.read("read the audit log", ApiClient::query_record, request)
+            .await
     }
 
     /// Proves that an item is in the record, or that the record continues an earlier one.

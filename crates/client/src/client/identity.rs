@@ -27,8 +27,7 @@ impl Client {
         }
     }
 
-    /// The identity of its cluster, if it was given or a server has told it. Clusters below feature
-    /// level 4 have none.
+    /// The identity of its cluster, if it was given or a server has told it.
     #[must_use]
     pub fn identity(&self) -> Option<ClusterIdentity> {
         self.cluster.identity()
@@ -46,13 +45,9 @@ impl Client {
         if self.server_count() == 1 || self.identity().is_some() {
             return Ok(());
         }
-        let is_contested = self.cluster.take_contested();
-        if self.cluster.has_met_older() && !is_contested {
-            return Ok(());
-        }
         let survey = {
             let mut last = self.inner.survey.lock().expect("no holder panics");
-            last.take_if(|survey| is_contested || survey.peek().is_some_and(Result::is_err));
+            last.take_if(|survey| survey.peek().is_some_and(Result::is_err));
             last.get_or_insert_with(|| self.survey()).clone()
         };
         match survey.await {
@@ -81,8 +76,8 @@ impl Client {
         api.expecting(&self.cluster, at % self.server_count())
     }
 
-    /// Asks a server until the identity is known. A session's stream may be older than that, since
-    /// a cluster gets it only with a feature level.
+    /// Asks a server until the identity is known. A session's stream may have begun at a server that
+    /// did not know it yet.
     pub(crate) async fn learn_identity(self, mut at: usize) {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(30));
         loop {

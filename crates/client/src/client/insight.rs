@@ -12,8 +12,7 @@ impl Client {
     /// The history of the server that answers, from a Unix time on.
     ///
     /// # Errors
-    /// `Denied`: it takes the role `viewer` for the whole cluster. `Invalid`: the server is older
-    /// than 0.3.0.
+    /// `Denied`: it takes the role `viewer` for the whole cluster.
     pub async fn history(&self, since_ms: u64) -> Result<HistoryDocument, Error> {
         let (what, request) = ("read the history", GetHistory::new(since_ms));
         self.read(what, ApiClient::get_history, request).await

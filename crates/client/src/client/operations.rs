@@ -6,24 +6,16 @@ use quorate_types::{
 };
 use quorate_wire::ApiClient;
 use quorate_wire::api::{
-    AgentOrders, AgentView, ApiErrorKind, CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent,
-    Freshness, ListNodePrefixes, ListOperations, ListSetAgents, NodePrefixes, OfferAgent,
-    OperationDetails, OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
+    AgentOrders, AgentView, CancelOperation, Done, EndStep, ExcludeNode, ForgetAgent, Freshness,
+    ListNodePrefixes, ListOperations, ListSetAgents, NodePrefixes, OfferAgent, OperationDetails,
+    OperationStarted, SetAgents, StartPacedOperation, TakeSteps,
 };
 
 use super::Client;
 use crate::error::Error;
 
-/// Whether the call may have been refused because the servers do not have it yet.
-pub(crate) fn may_be_too_new(error: &Error) -> bool {
-    matches!(
-        error.api_kind(),
-        Some(ApiErrorKind::Invalid | ApiErrorKind::NewerContract)
-    )
-}
-
 impl Client {
-    /// Starts an operation with pacing. It needs feature level 3, and `settle_ms` level 4.
+    /// Starts an operation with pacing.
     ///
     /// # Errors
     /// `Invalid`: the plan or the pacing is out of bounds. `Denied`: the caller may not, or needs
@@ -106,7 +98,7 @@ impl Client {
     /// The prefixes of the groups that a node may serve, as far as the caller may view them.
     ///
     /// # Errors
-    /// `Denied`: the node is another team's. `Invalid`: the server is older than 0.4.0.
+    /// `Denied`: the node is another team's.
     pub async fn list_node_prefixes(&self, node: &NodeName) -> Result<NodePrefixes, Error> {
         let what = format!("list the prefixes of node {node:?}");
         let request = ListNodePrefixes::new(node.clone());

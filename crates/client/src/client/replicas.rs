@@ -65,7 +65,7 @@ impl Client {
     /// How many shards of each set are without a leader, short of replicas, or stuck.
     ///
     /// # Errors
-    /// `Retry`: no server answered in time. `Invalid`: the server is older than 0.3.0.
+    /// `Retry`: no server answered in time.
     pub async fn shard_health(&self) -> Result<Vec<SetHealth>, Error> {
         Ok(self.page(None, 0).await?.health)
     }
@@ -73,7 +73,7 @@ impl Client {
     /// Reads up to 1,000 shards of a set, from the first that begins at `from_slot` or later.
     ///
     /// # Errors
-    /// `Retry`: no server answered in time. `Invalid`: the server is older than 0.3.0.
+    /// `Retry`: no server answered in time.
     pub async fn page_shards(&self, set: &GroupName, from_slot: u32) -> Result<ShardPage, Error> {
         self.page(Some(set), from_slot).await
     }

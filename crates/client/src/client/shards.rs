@@ -50,13 +50,11 @@ impl Client {
         let Some(set) = set else {
             return at_once(None).await;
         };
-        let mut page = match self.page_shards(set, 0).await {
-            Ok(page) if page.next_slot.is_some() => page,
-            // One page is read again, with its sets and nodes. A server of 0.2.0 has no pages.
-            Ok(_) => return at_once(Some(set)).await,
-            Err(error) if *error.kind() == ErrorKind::Invalid => return at_once(Some(set)).await,
-            Err(error) => return Err(error),
-        };
+        let mut page = self.page_shards(set, 0).await?;
+        if page.next_slot.is_none() {
+            // One page is read again, with its sets and nodes.
+            return at_once(Some(set)).await;
+        }
         let mut list = match at_once(None).await {
             // The caller may view only this set.
             Err(error) if *error.kind() == ErrorKind::Denied => return at_once(Some(set)).await,

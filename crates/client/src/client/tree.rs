@@ -12,7 +12,7 @@ impl Client {
     /// One server's ZooKeeper port, and the size of the tree.
     ///
     /// # Errors
-    /// `Retry`: no server answers. `Invalid`: the server is older than 0.4.0.
+    /// `Retry`: no server answers.
     pub async fn tree_status(&self) -> Result<TreeStatus, Error> {
         self.read_with("read the tree's status", |api, timeout| async move {
             api.get_tree_status(timeout).await
@@ -23,7 +23,7 @@ impl Client {
     /// The sessions of ZooKeeper's clients, by id; none without a role for `zookeeper/`.
     ///
     /// # Errors
-    /// `Retry`: no server answers. `Invalid`: the server is older than 0.4.0.
+    /// `Retry`: no server answers.
     pub async fn list_tree_sessions(&self) -> Result<Vec<TreeSession>, Error> {
         let (mut sessions, mut after) = (Vec::new(), None);
         loop {

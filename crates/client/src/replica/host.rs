@@ -288,7 +288,7 @@ async fn send_reports(
         if let Err(error) = send(session, &others).await {
             return error;
         }
-        // Servers below feature level 4 refuse these. The leader repeats them while members lag.
+        // A failure is harmless: the leader repeats these while members lag.
         if let Err(error) = send(session, &lags).await {
             tracing::debug!(%error, "cannot report the members that lag");
         }

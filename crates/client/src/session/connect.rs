@@ -21,9 +21,9 @@ const UP_MAX: usize = 256;
 pub(super) struct Stream {
     pub(super) up: mpsc::Sender<NodeUp>,
     pub(super) down: ApiStream<SessionDown>,
-    /// The server's bound on clock rates, if it tells.
-    pub(super) drift: Option<DriftBound>,
-    /// The session's node. Servers of 0.2.0 send neither this nor `drift`.
+    /// The server's bound on clock rates.
+    pub(super) drift: DriftBound,
+    /// The session's node.
     pub(super) node: Option<NodeName>,
     /// Asks this server for the cluster's identity; dropping the stream ends that.
     pub(super) learning: tokio::task::JoinSet<()>,
@@ -87,19 +87,18 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
     let (up, up_rx) = mpsc::channel(UP_MAX);
     up.try_send(hello).expect("a new channel has room");
     let mut down = api.session(ReceiverStream::new(up_rx)).await?;
-    let first = down.next().await;
-    let (drift, node) = match &first {
-        Some(Ok(SessionDown::Opened(_, drift, node))) => (Some(*drift), node.clone()),
-        _ => (None, None),
-    };
-    match first.and_then(|it| it.map(SessionDown::into_plain).transpose()) {
-        Some(Ok(NodeDown::Opened {
-            session,
-            ttl_ms,
-            ttl_ms_min_safe,
-            cluster,
-            ..
-        })) => {
+    let first = match down.next().await {
+        Some(Ok(SessionDown::Opened(
+            NodeDown::Opened {
+                session,
+                ttl_ms,
+                ttl_ms_min_safe,
+                cluster,
+                ..
+            },
+            drift,
+            node,
+        ))) => {
             let stream = Stream {
                 up,
                 down,
@@ -113,8 +112,11 @@ async fn connect(api: ApiClient, hello: NodeUp) -> Result<(Stream, Opened), ApiE
                 ttl_min_safe: Duration::from_millis(ttl_ms_min_safe),
                 cluster,
             };
-            Ok((stream, opened))
+            return Ok((stream, opened));
         }
+        other => other.and_then(|it| it.map(SessionDown::into_plain).transpose()),
+    };
+    match first {
         Some(Ok(NodeDown::SessionGone)) => Err(ApiError::new(
             ApiErrorKind::UnknownSession,
             "the session is over",

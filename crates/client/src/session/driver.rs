@@ -366,7 +366,7 @@ impl Driver {
             return self.on_refused(ApiError::new(ApiErrorKind::Internal, message));
         }
         let own = self.options.node.as_ref().map(|it| &it.name);
-        if stream.drift.is_some() && stream.node.as_ref() != own {
+        if stream.node.as_ref() != own {
             // Servers that start again from empty disks give out the same keys.
             let message = "the session's key belongs to another node";
             return self.on_refused(ApiError::new(ApiErrorKind::UnknownSession, message));
@@ -391,9 +391,7 @@ impl Driver {
             "session attached"
         );
         self.client.prefer(self.at);
-        if let Some(drift) = stream.drift {
-            self.shared.widen_drift(drift);
-        }
+        self.shared.widen_drift(stream.drift);
         self.failures = 0;
         self.backoff.reset();
         if let Some(opening) = self.opening.take() {

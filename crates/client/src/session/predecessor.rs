@@ -21,8 +21,8 @@ impl Client {
     /// in doubt, let the session expire, or [revoke](Self::revoke_session) it.
     ///
     /// # Errors
-    /// `Retry`, `Unknown`: call it again. `Denied`: the session is another user's. `Internal`: the
-    /// server runs a release before 0.4.0. A session that is over already is no error.
+    /// `Retry`, `Unknown`: call it again. `Denied`: the session is another user's. A session that
+    /// is over already is no error.
     pub async fn close_abandoned_session(&self, session: SessionKey) -> Result<(), Error> {
         let hello = NodeUp::Resume {
             session,

@@ -9,7 +9,7 @@ use quorate_wire::api::{
 };
 
 use super::*;
-use crate::fake::{Conn, Fake};
+use crate::fake::{Conn, Fake, NODE};
 use crate::lease::LostCause;
 use crate::{ClientOptions, Leadership};
 
@@ -35,7 +35,7 @@ fn tenure(number: u64) -> TenureId {
 }
 
 fn options() -> SessionOptions {
-    let node = NodeSpec::new(NodeName::new("n1").unwrap());
+    let node = NodeSpec::new(NodeName::new(NODE).unwrap());
     SessionOptions {
         ttl: Duration::from_millis(TTL_MS),
         ..SessionOptions::for_node(node)

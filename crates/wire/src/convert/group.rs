@@ -43,7 +43,7 @@ impl Convert<Option<proto::GroupSpec>> for GroupSpec {
                 ElectionPolicy::Freshest { answers_min }
             }
         };
-        // Older clients omit these fields. Any other missing field above is an error.
+        // These fields are optional. Any other missing field above is an error.
         let defaults = Self::default();
         let depose_quorum = match spec.depose_quorum {
             None => defaults.depose_quorum,

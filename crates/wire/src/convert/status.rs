@@ -11,7 +11,7 @@ same_variants!(LearnerStanding, "standing", [Stays, Promoted, Spare]);
 
 same_fields! {
     Warning <=> Warning { code, message }
-    ServerStatus <=> StatusReply if complete_status {
+    ServerStatus <=> StatusReply {
         cluster = cluster_id, id, name, version, role, term, leader, commit, applied, last_index,
         revision, cluster_time_ms, feature_level, feature_level_allowed, feature_level_known,
         config_epoch, members, peers, sessions, nodes, groups, pending_transfers,
@@ -29,25 +29,10 @@ same_fields! {
     VoterTiming <=> VoterTiming {
         id, detection_timeout_us, round_trip_us, deviation_us, worst_us, loss_ppm,
     }
-    ServerMember <=> ServerMember if complete_member {
+    ServerMember <=> ServerMember {
         id, name, peer_address, client_address, voter, witness, region, priority, standing, drained,
     }
     Membership <=> ChangeMembersReply { config_epoch, members, shape, joint, preferred_regions }
-}
-
-/// A release that knows only one level omits the other two.
-fn complete_status(mut status: proto::StatusReply) -> Decoded<proto::StatusReply> {
-    status.feature_level_allowed = status.feature_level_allowed.max(status.feature_level);
-    status.feature_level_known = status.feature_level_known.max(status.feature_level);
-    Ok(status)
-}
-
-/// Older servers do not send the standing.
-fn complete_member(mut member: proto::ServerMember) -> Decoded<proto::ServerMember> {
-    if member.standing == 0 {
-        member.standing = LearnerStanding::Stays.encode();
-    }
-    Ok(member)
 }
 
 impl Convert<Option<proto::BackboneTiming>> for BackboneTiming {

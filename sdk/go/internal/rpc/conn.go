@@ -160,7 +160,7 @@ func (c *Conn) check(identity string, answer metadata.MD, err error) error {
 	}
 	if identity != identityUnknown && header(answer, identityHeader) == "" {
 		return Transient(c.Address() + " does not confirm the cluster's identity: " +
-			"it runs a release before 0.4.0, or a proxy drops the header " + identityHeader)
+			"a proxy may be dropping the header " + identityHeader)
 	}
 	c.client.preferred.Store(int64(c.server))
 	return nil

@@ -17,7 +17,7 @@ const (
 	openTimeout = 3 * time.Second
 	// How long a node's name may be in use before another process is taken to have it.
 	nameInUseMin = 15 * time.Second
-	// What to assume of servers that name no bound.
+	// The field is optional, and 0 would not be safe.
 	driftDefaultPPM = 10_000
 )
 
@@ -234,7 +234,7 @@ func (s *Session) resumeAt(ctx context.Context, server int) (*link, error) {
 	case !proto.Equal(opened.GetSession(), s.Key()),
 		opened.GetClusterId() != s.opened.GetClusterId():
 		err = rpc.Transient(attached.conn.Address() + " has resumed another session")
-	case opened.DriftPpm != nil && opened.GetNode() != s.options.Node.GetName():
+	case opened.GetNode() != s.options.Node.GetName():
 		// Servers that start again from empty disks give out the same keys.
 		err = ErrOver
 	default:

@@ -177,8 +177,8 @@ class Cluster:
             if expected and call.identity is None:
                 raise Error(
                     "unreachable",
-                    f"{call.address} does not confirm the cluster's identity: it runs a release "
-                    f"before 0.4.0, or a proxy drops the header `{IDENTITY_HEADER}`",
+                    f"{call.address} does not confirm the cluster's identity: a proxy may be "
+                    f"dropping the header `{IDENTITY_HEADER}`",
                 )
         except BaseException:
             call.close()

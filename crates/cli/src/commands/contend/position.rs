@@ -9,15 +9,12 @@ use quorate_client::{
     Client, DataPosition, ElectionPolicy, FencingToken, Leadership, PollAnswer, Position,
     ReplicaReport, Session, SessionEvent,
 };
-use tokio::time::Instant;
 
 /// How long the command may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a leader asks for its position, while that is 0.
 const FIRST_WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// How often it repeats that there are no writes, since servers below feature level 4 ignore that.
-const NO_WRITES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Answers polls and preparations. Without a command the position is 0.
 #[derive(Clone)]
@@ -63,7 +60,7 @@ impl Positions {
     /// Tells the servers when a contender has joined a group without writes, and of the first write
     /// (docs/internals/groups.md#groups-without-writes).
     async fn report_until_first_write(self, leadership: Leadership) {
-        let (mut told, mut told_at) = (Vec::new(), Instant::now());
+        let mut told = Vec::new();
         let freshness = Freshness {
             stale_ok: true,
             ..Freshness::default()
@@ -80,12 +77,12 @@ impl Positions {
                 continue;
             };
             let sessions: Vec<_> = found.contenders.iter().map(|it| it.session).collect();
-            let is_due = offset > 0 || sessions != told || told_at.elapsed() > NO_WRITES_INTERVAL;
+            let is_due = offset > 0 || sessions != told;
             if is_due && leadership.ready(Position(offset)).await.is_ok() {
                 if offset > 0 {
                     return;
                 }
-                (told, told_at) = (sessions, Instant::now());
+                told = sessions;
             }
         }
     }
@@ -100,11 +97,8 @@ impl Positions {
         if self.command.is_some() {
             let (tenure, answer) = (leadership.tenure().clone(), PollAnswer::at(position));
             let report = ReplicaReport::Answer { tenure, answer };
-            let answered = self.session.report_replicas(&[report]).await;
-            // Below feature level 3 the servers take only an offset.
-            if answered.is_ok() || position.token != FencingToken::ZERO {
-                return Ok(answered.map(drop)?);
-            }
+            self.session.report_replicas(&[report]).await?;
+            return Ok(());
         }
         drop(leadership.polled(Position(position.offset)));
         Ok(())

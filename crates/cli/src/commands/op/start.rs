@@ -174,41 +174,23 @@ pub(super) async fn run(context: &Context, kind: &Kind) -> anyhow::Result<u8> {
         pacing,
         dry_run,
     } = request(&client, kind).await?;
-    let mut paced = pacing.parse().map_err(Failure::usage)?;
+    let paced = pacing.parse().map_err(Failure::usage)?;
     check_counts(&plan)?;
     let mut checked = plans::check(&client, &plan).await;
-    if let (Ok(level), Kind::Plan { .. }, Some(prefix)) = (&checked, kind, &paced.covers) {
+    if let (Ok(()), Kind::Plan { .. }, Some(prefix)) = (&checked, kind, &paced.covers) {
         // A misspelt prefix would guard nothing.
-        let level = *level;
-        checked = plans::groups(&client, prefix).await.map(|_| level);
+        checked = plans::groups(&client, prefix).await.map(drop);
     }
     if dry_run {
         // A file can be looked at without servers.
         match checked {
             Err(error) if error.is::<Failure>() => return Err(error),
             Err(error) => output::note(format!("warning: the plan is not checked: {error:#}")),
-            Ok(_) => {}
+            Ok(()) => {}
         }
         return preview(context, &plan, &pacing);
     }
-    let level = checked?.0;
-    let lacks_probation = level < 4 && std::mem::take(&mut paced.settle_ms) > 0;
-    if lacks_probation && pacing.settle.is_none() {
-        output::note("note: below feature level 4 there are no roll calls and no probation");
-    } else if lacks_probation {
-        let failure = Failure::usage(format!(
-            "--settle needs feature level 4, and the servers have {level}"
-        ));
-        let hint = "`quorate status` says what holds the level back; or use `--canary`";
-        return Err(failure.with_hint(hint).into());
-    }
-    if level < 3 {
-        paced.covers = None;
-        output::note(
-            "warning: below feature level 3, the limits count running steps, not nodes that are \
-             down; `quorate status` says what holds the level back",
-        );
-    }
+    checked?;
     let steps = plan.steps().count();
     let started = if paced == OperationPacing::default() {
         client.start_operation(plan).await?

@@ -50,7 +50,7 @@ impl Stage {
         let client = Client::connect(cluster.endpoints(), ClientOptions::default()).await?;
         let spec = quorate_store::spec(u64::try_from(away_max.as_millis())?);
         let until = Instant::now() + STEP;
-        // New servers agree on their feature level first.
+        // New servers elect their leader first.
         while let Err(error) = client
             .create_shards(&quorate_store::set(), shards, spec.clone())
             .await

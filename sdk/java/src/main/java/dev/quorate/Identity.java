@@ -135,8 +135,7 @@ final class Identity {
     if (mustConfirm && !answer.containsKey(HEADER)) {
       return QuorateException.unavailable(
           endpoint
-              + " does not confirm the cluster's identity: it runs a release before 0.4.0, or a"
-              + " proxy drops the header "
+              + " does not confirm the cluster's identity: a proxy may be dropping the header "
               + HEADER.name());
     }
     String theirs = identityIn(answer);
