@@ -4,26 +4,31 @@
 //! The state decides for which groups it is needed: on apply for changes, and in the version that
 //! answers for reads.
 
+pub(crate) mod credential;
+pub(crate) mod token;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use quorate_coord::kv::{AuthError, ROOT};
+use quorate_coord::kv::ROOT;
 use quorate_types::{Action, Principal, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use tokio::time::timeout;
 use tonic::Status;
 
-use crate::api::ApiState;
 use crate::context::CallContext;
+use crate::http::headers::is_grpc;
+use crate::http::refusal::unknown_path;
 use crate::policy::Needs::{Admin, Nothing, Role, User};
 use crate::policy::{Policy, Tag};
-use crate::{etcd, witness};
+use crate::replica::ReplicaHandle;
+use crate::witness;
 
 /// Why a call was refused at the port.
 pub(crate) enum Refused {
@@ -44,26 +49,26 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn shows_credentials(request: &Request) -> bool {
     let principal = request.extensions().get::<Principal>();
-    etcd::shows_token(request.headers())
+    credential::shows_token(request.headers())
         || principal.is_some_and(|principal| *principal != crate::tls::anonymous())
 }
 
 /// Holds a caller back until this server has caught up after its start. Before that it has the
 /// users and roles of its last snapshot, in which access control may even be off.
 pub(crate) async fn await_rights(
-    api: &ApiState,
+    replica: &ReplicaHandle,
     policy: &Policy,
     request: &mut Request,
 ) -> Result<(), Refused> {
-    if api.contact.has_caught_up()
+    if replica.contact.has_caught_up()
         || policy.has(Tag::KeepAlives) && !shows_credentials(request)
         || policy.needs.is_none_or(|needs| needs == Nothing)
         || policy.has(Tag::Diagnosis)
-        || witness::refusal(api).is_some()
+        || witness::refusal(replica).is_some()
     {
         return Ok(());
     }
-    api.contact.caught_up().await.map_err(Refused::Behind)
+    replica.contact.caught_up().await.map_err(Refused::Behind)
 }
 
 /// Finds out who calls, notes it in the request, and refuses callers who may not.
@@ -71,19 +76,19 @@ pub(crate) async fn await_rights(
 /// # Errors
 /// [`Refused`]: the call must not be served.
 pub(crate) async fn admit(
-    api: &ApiState,
+    replica: &ReplicaHandle,
     policy: &Policy,
     request: &mut Request,
 ) -> Result<(), Refused> {
-    let judged = match judge(api, policy, request).await {
+    let judged = match judge(replica, policy, request).await {
         // Clients take a refusal as final, so it must not come from a server that lags.
         Err(Refused::Stranger | Refused::BadToken | Refused::Denied(_))
-            if shows_credentials(request) && witness::refusal(api).is_none() =>
+            if shows_credentials(request) && witness::refusal(replica).is_none() =>
         {
             let context = CallContext::of(request.extensions());
             let current = async {
-                let index = api.read_index(context).await.ok()?;
-                Some(api.publisher.reached(index, Revision::ZERO).await)
+                let index = replica.read_index(context).await.ok()?;
+                Some(replica.publisher.reached(index, Revision::ZERO).await)
             };
             if !matches!(timeout(CONFIRM_TIMEOUT, current).await, Ok(Some(_))) {
                 let message =
@@ -91,13 +96,13 @@ pub(crate) async fn admit(
                 let error = ApiError::new(ApiErrorKind::Behind, message);
                 return Err(Refused::Behind(error.retry_after_ms(100)));
             }
-            judge(api, policy, request).await
+            judge(replica, policy, request).await
         }
         judged => judged,
     };
     let is_probe = || policy.has(Tag::Probe) && !shows_credentials(request);
     if matches!(judged, Err(Refused::Stranger | Refused::Denied(_))) && !is_probe() {
-        api.note_denied(&caller_of(request), request.uri().path());
+        replica.note_denied(&caller_of(request), request.uri().path());
     }
     judged
 }
@@ -119,14 +124,14 @@ impl Admitted {
     }
 
     /// Has the call recorded if it was denied.
-    pub(crate) fn note(self, api: &ApiState, response: &Response) {
+    pub(crate) fn note(self, replica: &ReplicaHandle, response: &Response) {
         let status = Status::from_header_map(response.headers());
         match status.filter(|status| status.code() == tonic::Code::PermissionDenied) {
             Some(status) => {
-                api.note_denied(&self.0, &format!("{}: {}", self.1.path(), status.message()));
+                replica.note_denied(&self.0, &format!("{}: {}", self.1.path(), status.message()));
             }
             None if response.status() == StatusCode::FORBIDDEN => {
-                api.note_denied(&self.0, self.1.path());
+                replica.note_denied(&self.0, self.1.path());
             }
             None => {}
         }
@@ -134,15 +139,19 @@ impl Admitted {
 }
 
 /// Like [`admit`], by this server's newest version.
-async fn judge(api: &ApiState, policy: &Policy, request: &mut Request) -> Result<(), Refused> {
+async fn judge(
+    replica: &ReplicaHandle,
+    policy: &Policy,
+    request: &mut Request,
+) -> Result<(), Refused> {
     let needs = policy.needs.ok_or(Refused::Unknown)?;
     if needs == Nothing {
         return Ok(());
     }
-    etcd::catch_up(api, request).await;
-    let version = api.publisher.version();
-    if version.state.auth().is_enabled() && etcd::shows_token(request.headers()) {
-        match etcd::user_of_token(request, version.state.auth()) {
+    credential::catch_up(replica, request).await;
+    let version = replica.version();
+    if version.state.auth().is_enabled() && credential::shows_token(request.headers()) {
+        match credential::user_of_token(request, version.state.auth()) {
             Ok(user) => {
                 let user = user.and_then(|user| Principal::new(&user).ok());
                 request
@@ -174,31 +183,26 @@ async fn judge(api: &ApiState, policy: &Policy, request: &mut Request) -> Result
     allowed.map_err(Refused::Denied)
 }
 
-pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
-    let kind = headers.get(header::CONTENT_TYPE);
-    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
-}
-
 /// Guards the native calls and the HTTP routes.
 pub(crate) async fn guard(
-    State(api): State<Arc<ApiState>>,
+    State(replica): State<Arc<ReplicaHandle>>,
     Extension(policy): Extension<&'static Policy>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let is_grpc = is_grpc(request.headers());
-    let admitted = match await_rights(&api, policy, &mut request).await {
-        Ok(()) => admit(&api, policy, &mut request).await,
+    let admitted = match await_rights(&replica, policy, &mut request).await {
+        Ok(()) => admit(&replica, policy, &mut request).await,
         behind => behind,
     };
     let Err(refused) = admitted else {
         let admitted = Admitted::of(&request);
         let response = next.run(request).await;
-        admitted.note(&api, &response);
+        admitted.note(&replica, &response);
         return response;
     };
     let (status, kind, message) = match refused {
-        Refused::Unknown => return crate::http::unknown_path(is_grpc),
+        Refused::Unknown => return unknown_path(is_grpc),
         Refused::Stranger if caller_of(&request) != crate::tls::anonymous() => (
             StatusCode::UNAUTHORIZED,
             ApiErrorKind::PermissionDenied,
@@ -224,17 +228,6 @@ pub(crate) async fn guard(
         return quorate_wire::refusal(ApiError::new(kind, message)).into_http::<Body>();
     }
     (status, format!("{message}\n")).into_response()
-}
-
-/// The refusal of a call of etcd's API, by its codes and texts.
-pub(crate) fn refusal_as_etcd(refused: &Refused) -> Status {
-    etcd::refused_by_auth(&match refused {
-        Refused::Unknown => return Status::unimplemented("this server has no such method"),
-        Refused::Behind(_) => return etcd::behind(),
-        Refused::Stranger => AuthError::UserEmpty,
-        Refused::BadToken => AuthError::InvalidToken,
-        Refused::Denied(_) => AuthError::PermissionDenied,
-    })
 }
 
 /// The caller of a stream, whose rights are checked again whenever users' roles change.

@@ -16,9 +16,7 @@ mod lag;
 pub(crate) mod memory;
 pub(crate) mod read_ahead;
 mod registry;
-pub(crate) mod report;
 mod slow_streams;
-mod trailing;
 pub(crate) mod turn;
 mod unread;
 
@@ -267,13 +265,13 @@ impl Admission {
     }
 
     /// Notes the distance between the servers, which bounds the windows of writes.
-    fn note_round_trip(&self, round_trip: Duration) {
+    pub(crate) fn note_round_trip(&self, round_trip: Duration) {
         for share in &self.classes {
             (share.round_trip_us).store(round_trip.as_micros() as u64, Ordering::Relaxed);
         }
     }
 
-    fn round_trip(&self) -> Duration {
+    pub(crate) fn round_trip(&self) -> Duration {
         Duration::from_micros(self.classes[0].round_trip_us.load(Ordering::Relaxed))
     }
 
@@ -471,7 +469,7 @@ impl Admission {
     }
 
     /// The callers with the most waiting requests, the heaviest first.
-    fn heaviest(&self) -> Vec<(Flow, usize)> {
+    pub(crate) fn heaviest(&self) -> Vec<(Flow, usize)> {
         let backlogs =
             (self.classes.iter()).flat_map(|share| Vec::from_iter(share.lock().backlogs()));
         lock(&self.heaviest).sample(backlogs, Instant::now())

@@ -6,140 +6,128 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_consensus::TimingBounds;
+use axum::Router;
+use axum::extract::State as Extract;
+use axum::middleware::{from_fn_with_state, map_response_with_state};
 use quorate_coord::{AccessChange, CONTRACT_VERSIONS, Command, Outcome, Reply, RequestKey, State};
 use quorate_keys::MemberKey;
 use quorate_replica::admission::Class;
-use quorate_replica::{Proposal, Refusal, Request, Response};
+use quorate_replica::{Refusal, Request, Response};
 use quorate_types::{
-    Action, ClusterEpoch, ClusterId, ClusterTime, ContractVersion, DriftBound, FeatureLevel,
-    LogIndex, Principal, ReplicaId, Revision, SessionKey,
+    Action, ClusterTime, ContractVersion, DriftBound, FeatureLevel, LogIndex, Principal, Revision,
+    SessionKey,
 };
 use quorate_wire::api::{self, ApiError, ApiErrorKind, Done, Freshness, Moving, Mutation};
 
 mod answer_size;
 mod approvals;
-mod calls;
+mod audit;
 mod convert;
-pub(crate) mod deltas;
 mod dispatch;
 pub(crate) mod divergences;
 mod explain;
 mod handlers;
-pub(crate) mod json;
-pub(crate) mod lag;
+mod json;
+mod lag;
 mod late_retry;
-pub(crate) mod links;
 mod members;
 mod node_stream;
 mod operations;
-mod overdue;
+pub(crate) mod overdue;
 mod overload;
 mod proofs;
 mod pulled;
-mod record;
-mod refusal;
 mod replicas;
 mod routes;
 mod shards;
 mod status;
 mod team_view;
+mod tiles;
 mod tree;
 pub(crate) mod warnings;
 mod watch;
-
-pub(crate) use calls::Calls;
-pub(crate) use convert::group_state;
-pub(crate) use members::shape_of;
-pub(crate) use operations::step_status;
+mod web;
 
 use self::convert::unexpected;
-use crate::access;
+pub(crate) use self::status::StatusSources;
 use crate::admission::Permit;
-use crate::config::ServerConfig;
-use crate::contact::Contact;
+use crate::audit::AuditView;
+use crate::config::CALL_TIMEOUT;
 use crate::context::CallContext;
-use crate::membership::Known;
-use crate::metrics::Metrics;
-use crate::peer::{Introduction, Levels, Peers};
-use crate::publish::kv_hub::KvHub;
+use crate::history::History;
+use crate::http::headers;
+use crate::member_changes::MemberChanges;
+use crate::publish::Version;
 use crate::publish::node_hub::NodeHub;
-use crate::publish::{Publisher, Version};
-use crate::record::RecordView;
-use crate::record::notes::Denials;
-use crate::server::CALL_TIMEOUT;
-use crate::threads::step::RoleView;
-use crate::threads::watchdog::Watched;
-use crate::tls::Ports;
+use crate::replica::{REACH_TIMEOUT, ReplicaHandle, refusal};
+use crate::warnings::ServerWarnings;
 use crate::zookeeper::ZooKeeperPort;
+use crate::{access, witness};
 
 /// Approximate maximum of specs and configurations in one page of groups, well below the largest
 /// message.
 const PAGE_BYTES: usize = 2 * 1024 * 1024;
-/// How long a read waits for this server to reach a revision or index.
-const REACH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new cluster may take to raise its feature level.
 const FOUNDING_TIME: Duration = Duration::from_secs(2);
 /// How long a question for news waits: less than the SDK waits before it asks another server, too.
 const NEWS_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// State shared by all calls.
-pub(crate) struct ApiState {
-    pub(crate) cluster: ClusterId,
-    pub(crate) own: ReplicaId,
-    pub(crate) name: String,
-    pub(crate) epoch: ClusterEpoch,
-    pub(crate) membership: tokio::sync::watch::Receiver<Arc<Known>>,
-    pub(crate) certificates: Ports,
-    /// For the names in the peers' certificates.
-    pub(crate) introduction: Arc<Introduction>,
-    /// This member's key, for proofs.
+/// What the handlers of the native API and of the console work with.
+pub(crate) struct NativeApi {
+    pub(crate) replica: Arc<ReplicaHandle>,
+    pub(crate) member_changes: Arc<MemberChanges>,
+    pub(crate) audit: AuditView,
+    /// Signs proofs and checkpoints.
     pub(crate) key: MemberKey,
-    pub(crate) drift: DriftBound,
-    pub(crate) record: RecordView,
-    pub(crate) denials: Denials,
-    pub(crate) history: Arc<crate::history::History>,
-    pub(crate) lags: lag::Lags,
-    pub(crate) overdue: overdue::OverdueDirectives,
-    pub(crate) ttl_ms_min_safe: u64,
-    /// Bounds of the backbone's timing.
-    pub(crate) timing: TimingBounds,
-    pub(crate) calls: Calls,
-    pub(crate) contact: Contact,
-    pub(crate) publisher: Arc<Publisher>,
+
+    // For the streams of sessions.
     pub(crate) node_hub: Arc<NodeHub>,
-    pub(crate) kv_hub: Arc<KvHub>,
+    pub(crate) overdue: Arc<overdue::OverdueDirectives>,
+    pub(crate) drift: DriftBound,
+    pub(crate) ttl_ms_min_safe: u64,
+
+    // Only shown.
+    pub(crate) history: Arc<History>,
+    pub(crate) warnings: Arc<ServerWarnings>,
     pub(crate) zookeeper: Option<Arc<ZooKeeperPort>>,
-    /// Of keys and znodes together.
-    pub(crate) quota_bytes: Option<u64>,
-    pub(crate) role: tokio::sync::watch::Receiver<RoleView>,
-    pub(crate) metrics: Arc<Metrics>,
-    /// For the round trips to the peers.
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) levels: Arc<Levels>,
-    /// For the duration of syncs.
-    pub(crate) watched: Arc<Watched>,
-    pub(crate) started: Instant,
+    pub(crate) sources: StatusSources,
+    pub(crate) lags: lag::Lags,
 }
 
-/// The smallest TTL with which a holder should survive a change of the backbone's leader. When the
-/// leader is lost, the holder's last answer may be a third of a TTL old. The next one comes after
-/// detection and an election, with the timing of servers that are near each other.
-pub(crate) fn ttl_ms_min_safe(config: &ServerConfig) -> u64 {
-    let election = config.timing.heartbeat_min * 4;
-    let failover = config.timing.detection_min + config.timing.detection_min / 2 + election;
-    let ttl = config.drift.stretch(failover * 3 / 2);
-    u64::try_from(ttl.as_millis())
-        .unwrap_or(u64::MAX)
-        .max(quorate_coord::TTL_MS_MIN)
+/// The gRPC service, and the routes of plain HTTP.
+pub(crate) fn routes(api: &Arc<NativeApi>) -> Router {
+    let (state, replica) = (Arc::clone(api), || Arc::clone(&api.replica));
+    let grpc = quorate_wire::routes_by_call(move |request| {
+        Arc::new(ServerApi {
+            state: Arc::clone(&state),
+            context: CallContext::of(request).clone(),
+        })
+    })
+    .into_axum_router()
+    .reset_fallback()
+    .layer(map_response_with_state(replica(), tell_cluster_time))
+    .layer(from_fn_with_state(replica(), witness::guard));
+    web::routes(api)
+        .merge(tiles::routes(api))
+        .merge(json::routes(api))
+        .merge(grpc)
+}
+
+async fn tell_cluster_time(
+    Extract(replica): Extract<Arc<ReplicaHandle>>,
+    mut response: axum::response::Response,
+) -> axum::response::Response {
+    let time = replica.version().state.cluster_time();
+    (response.headers_mut()).insert(&headers::CLUSTER_TIME, time.0.into());
+    response
 }
 
 /// Serves one call. It has the call's context, since the API's released `Caller` cannot.
-pub(crate) struct ServerApi {
-    pub(crate) state: Arc<ApiState>,
-    pub(crate) context: CallContext,
+struct ServerApi {
+    state: Arc<NativeApi>,
+    context: CallContext,
 }
 
 /// Who calls the native API.
@@ -176,7 +164,7 @@ fn check_contract(contract: ContractVersion) -> Result<(), ApiError> {
     ))
 }
 
-impl ApiState {
+impl NativeApi {
     /// Proposes a command and waits for its outcome.
     async fn propose(
         &self,
@@ -187,14 +175,13 @@ impl ApiState {
     ) -> Result<(Outcome, LogIndex), ApiError> {
         check_contract(contract)?;
         self.await_leader(caller).await?;
-        if command.feature_level() > self.publisher.version().state.feature_level() {
+        if command.feature_level() > self.replica.version().state.feature_level() {
             // The refusal would be final, and a server that has just started is behind its log.
-            self.latest(&caller.context).await?;
+            self.replica.latest(&caller.context).await?;
             self.await_first_level(command.feature_level()).await;
         }
-        let (principal, trace) = (caller.principal.clone(), caller.trace);
-        let proposal = self.proposal(principal, trace, request, contract, command);
-        match self.calls.call(&caller.context, proposal).await {
+        let proposal = self.proposal(caller, request, contract, command);
+        match self.replica.calls.call(&caller.context, proposal).await {
             Response::Applied { outcome, index } => Ok((outcome, index)),
             Response::Refused(refused) => Err(refusal::of(refused)),
             Response::Unknown => Err(ApiError::unknown_outcome("no outcome was reported in time")),
@@ -211,14 +198,14 @@ impl ApiState {
 
     /// A new cluster raises its feature level a moment after its first election.
     async fn await_first_level(&self, needed: FeatureLevel) {
-        let mut changes = self.publisher.changes();
+        let mut changes = self.replica.publisher.changes();
         let is_founding = |state: &State| {
             state.feature_level() < needed
-                && needed <= self.levels.range().1
+                && needed <= self.sources.levels.range().1
                 && state.cluster_time() < ClusterTime(FOUNDING_TIME.as_millis() as u64)
         };
         let raised = async {
-            while is_founding(&self.publisher.version().state) && changes.changed().await.is_ok() {}
+            while is_founding(&self.replica.version().state) && changes.changed().await.is_ok() {}
         };
         // Otherwise the replica refuses the command.
         let _ = tokio::time::timeout(FOUNDING_TIME, raised).await;
@@ -227,7 +214,7 @@ impl ApiState {
     /// Waits until a leader is known. It gives up before the caller's timeout, so that the caller
     /// learns that nothing was done.
     async fn await_leader(&self, caller: &Caller) -> Result<(), ApiError> {
-        let mut role = self.role.clone();
+        let mut role = self.replica.role.clone();
         let patience =
             (caller.context.origin.timeout).map_or(CALL_TIMEOUT, |at| at.min(CALL_TIMEOUT)) * 3 / 5;
         let known = role.wait_for(|role| role.leader.is_some());
@@ -237,51 +224,16 @@ impl ApiState {
         }
     }
 
-    pub(crate) fn proposal(
+    /// A node's report gets the trace of the failover that it continues.
+    fn proposal(
         &self,
-        principal: Principal,
-        trace: quorate_types::TraceId,
+        caller: &Caller,
         request: RequestKey,
         contract: ContractVersion,
         command: Command,
     ) -> Request {
-        let wall = crate::clock::wall();
-        let trace = (self.history.trace_of(&command))
-            .unwrap_or_else(|| crate::traces::trace_of(&command, trace));
-        Request::Propose(Box::new(Proposal {
-            principal,
-            request,
-            trace,
-            wall,
-            contract,
-            command,
-        }))
-    }
-
-    /// Like [`propose_as`](Self::propose_as), in the servers' own name.
-    pub(crate) async fn propose_own(&self, context: &CallContext, command: Command) -> bool {
-        let servers = Principal::new(quorate_coord::SERVERS).expect("a valid name");
-        self.propose_as(context, servers, command).await
-    }
-
-    /// Proposes a command that no client has sent. True once this server sees its effect.
-    pub(crate) async fn propose_as(
-        &self,
-        context: &CallContext,
-        user: Principal,
-        command: Command,
-    ) -> bool {
-        if self.publisher.version().state.feature_level() < command.feature_level() {
-            return false;
-        }
-        let trace = context.trace();
-        let request = self.proposal(user, trace, RequestKey::Unkeyed, api::CONTRACT, command);
-        match self.calls.call(context, request).await {
-            Response::Applied { index, outcome } if outcome.is_ok() => {
-                self.reach(index, Revision::ZERO).await.is_ok()
-            }
-            _ => false,
-        }
+        let trace = self.history.trace_of(&command).unwrap_or(caller.trace);
+        (self.replica).proposal(caller.principal.clone(), trace, request, contract, command)
     }
 
     /// Proposes a change by a caller without a session, and waits for its reply.
@@ -304,7 +256,7 @@ impl ApiState {
         let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
         // Wait briefly for this server to apply the change, so that the caller reads its own write.
         // The change stands even if this server lags.
-        let reached = self.publisher.reached(index, Revision::ZERO);
+        let reached = self.replica.publisher.reached(index, Revision::ZERO);
         let _ = tokio::time::timeout(Duration::from_secs(1), reached).await;
         Ok(reply)
     }
@@ -330,18 +282,18 @@ impl ApiState {
         known: Revision,
         changed_at: impl Fn(&State) -> Revision,
     ) -> Result<Arc<Version>, ApiError> {
-        let mut changes = self.publisher.assignments();
+        let mut changes = self.replica.publisher.assignments();
         let changed = async {
             loop {
                 changes.borrow_and_update();
-                let version = self.publisher.version();
+                let version = self.replica.version();
                 if changed_at(&version.state) > known || changes.changed().await.is_err() {
                     return version;
                 }
             }
         };
         let changed = tokio::time::timeout(NEWS_TIMEOUT, changed).await;
-        let version = changed.unwrap_or_else(|_| self.publisher.version());
+        let version = changed.unwrap_or_else(|_| self.replica.version());
         access::allow_waiter(&version.state, &caller.principal, session)?;
         if changed_at(&version.state) < known {
             // Another server has told more already.
@@ -361,13 +313,13 @@ impl ApiState {
         on: Option<&str>,
     ) -> Result<Arc<Version>, ApiError> {
         let user = caller.principal.as_str();
-        let rate = (self.calls.admission).check_rate(
+        let rate = (self.replica.calls.admission).check_rate(
             &caller.context.origin,
-            &self.publisher.version().state,
+            &self.replica.version().state,
             user,
         );
         rate.map_err(refusal::of)?;
-        let version = self.version_at(&caller.context, freshness).await?;
+        let version = self.replica.version_at(&caller.context, freshness).await?;
         access::allow(&version.state, &caller.principal, action, on)?;
         Ok(version)
     }
@@ -385,6 +337,7 @@ impl ApiState {
     /// Waits for the turn of a read that visits many groups.
     async fn admit_list(&self, caller: &Caller) -> Result<Permit, ApiError> {
         let admitted = self
+            .replica
             .calls
             .admission
             .admit_read(
@@ -404,59 +357,11 @@ impl ApiState {
     async fn allow_now(&self, caller: &Caller, action: Action) -> Result<(), ApiError> {
         // A server that lags may not know of access control yet. A leader must still be able to
         // hand over while reads stall.
-        if action == Action::ChangeMembers || self.publisher.version().state.access().is_guarded() {
+        if action == Action::ChangeMembers || self.replica.version().state.access().is_guarded() {
             self.read(caller, Freshness::default(), action, None)
                 .await?;
         }
         Ok(())
-    }
-
-    async fn version_at(
-        &self,
-        context: &CallContext,
-        freshness: Freshness,
-    ) -> Result<Arc<Version>, ApiError> {
-        let index = if freshness.stale_ok {
-            self.contact.caught_up().await?;
-            LogIndex::ZERO
-        } else {
-            self.read_index(context).await?
-        };
-        self.reach(index, freshness.min_revision).await
-    }
-
-    /// A version with everything that was committed before the call.
-    async fn latest(&self, context: &CallContext) -> Result<Arc<Version>, ApiError> {
-        self.version_at(context, Freshness::default()).await
-    }
-
-    /// Waits until this server has applied an index and a revision, or for [`REACH_TIMEOUT`].
-    pub(crate) async fn reach(
-        &self,
-        index: LogIndex,
-        revision: Revision,
-    ) -> Result<Arc<Version>, ApiError> {
-        let reached = tokio::time::timeout(REACH_TIMEOUT, self.publisher.reached(index, revision));
-        reached.await.map_err(|_| {
-            let at = self.publisher.version().state.revision();
-            let message = format!("this server is at revision {at}, but {revision} was requested");
-            ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(100)
-        })
-    }
-
-    /// Returns an index that covers everything committed before the call.
-    pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, ApiError> {
-        match self.calls.call(context, Request::Read).await {
-            Response::ReadAt { index } => Ok(index),
-            Response::Refused(refused) => Err(refusal::of(refused)),
-            // A read has no effect, so it can simply be repeated.
-            Response::Unknown => Err(ApiError::new(
-                ApiErrorKind::NoLeader,
-                "no leader confirmed the read in time",
-            )
-            .retry_after_ms(100)),
-            other => unreachable!("a read was answered with {other:?}"),
-        }
     }
 }
 

@@ -27,6 +27,8 @@ pub use zookeeper::{ZooKeeperConfig, ZooKeeperFile};
 /// What to do about a member that is held below the minimum feature level.
 pub(crate) const UPGRADE_STEP: &str = "first run 0.4.0 on all servers, without feature_level_max, until `quorate status` shows feature level 4 (docs/guides/upgrading.md)";
 
+/// How long a call may wait for a leader, or for its answer.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The port for clients if an address names none.
 pub const CLIENT_PORT: u16 = 2379;
 /// The port between servers if an address names none.
@@ -515,6 +517,20 @@ fn is_loopback(ip: IpAddr) -> bool {
         IpAddr::V6(ip) => {
             ip.is_loopback() || ip.to_ipv4_mapped().is_some_and(|ip| ip.is_loopback())
         }
+    }
+}
+
+impl ServerConfig {
+    /// The smallest TTL with which a holder should survive a change of the backbone's leader. When the
+    /// leader is lost, the holder's last answer may be a third of a TTL old. The next one comes after
+    /// an election timeout and an election, with the timing of servers that are near each other.
+    pub(crate) fn ttl_ms_min_safe(&self) -> u64 {
+        let election = self.timing.heartbeat_min * 4;
+        let failover = self.timing.detection_min + self.timing.detection_min / 2 + election;
+        let ttl = self.drift.stretch(failover * 3 / 2);
+        u64::try_from(ttl.as_millis())
+            .unwrap_or(u64::MAX)
+            .max(quorate_coord::TTL_MS_MIN)
     }
 }
 

@@ -34,6 +34,7 @@ mod granted;
 mod group_history;
 mod keep_alives;
 mod kv;
+mod kv_hub;
 mod lease;
 mod lease_ids;
 mod led;
@@ -46,25 +47,22 @@ mod passwords;
 mod quota;
 mod reservation;
 mod restore;
-#[cfg(test)]
-pub(crate) mod space;
-mod token;
 mod waiting;
 mod watch;
 
-use crate::api::ApiState;
 use crate::config::KeySpaceConfig;
-use crate::contact::Contact;
 use crate::context::CallContext;
+use crate::member_changes::MemberChanges;
 use crate::publish::Version;
+use crate::replica::contact::Contact;
+use crate::replica::{REACH_TIMEOUT, ReplicaHandle};
+use crate::tls::Ports;
 
 pub(crate) use auth::draw_token_key;
-pub(crate) use caller::{Caller, catch_up, shows_token, user_of_token};
+use caller::Caller;
 pub(crate) use compaction::COUNT_INTERVAL;
-pub(crate) use compaction::compact_forever;
-pub(crate) use errors::{behind, not_served, of_auth as refused_by_auth};
+use errors::behind;
 pub(crate) use gate::Gate;
-pub(crate) use group_history::trim_group_history_forever;
 pub(crate) use maintenance::alarm_name;
 
 /// The version of etcd whose API this is. Clients ask for it before they use a feature.
@@ -77,15 +75,16 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 1536 * 1024;
 const MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX + 512 * 1024;
 /// Most operations in one list of a transaction, as in etcd.
 pub(crate) const TXN_OPS_MAX: usize = 128;
-/// How long a read waits for this server to reach a revision or index.
-const REACH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a command is proposed again because users or roles changed before it was applied.
 const OLD_REVISIONS_MAX: usize = 3;
 
 /// The etcd API of one server; implements every service.
 #[derive(Clone)]
 pub(crate) struct Etcd {
-    pub(crate) api: Arc<ApiState>,
+    replica: Arc<ReplicaHandle>,
+    member_changes: Arc<MemberChanges>,
+    certificates: Ports,
+    kv_hub: Arc<kv_hub::KvHub>,
     quota: Arc<quota::Quota>,
     /// The last compaction, and the memory that deletions have taken since while none was left.
     deleted: Arc<std::sync::Mutex<(u64, u64)>>,
@@ -98,11 +97,25 @@ pub(crate) struct Etcd {
 }
 
 impl Etcd {
-    pub(crate) fn new(api: Arc<ApiState>, config: &KeySpaceConfig) -> Self {
-        let admission = Arc::clone(&api.calls.admission);
-        Self {
-            waiting: waiting::Waiting::new(Arc::clone(&api.publisher)),
-            api,
+    /// Also starts its background tasks. Call it inside the runtime.
+    pub(crate) fn start(
+        replica: Arc<ReplicaHandle>,
+        member_changes: Arc<MemberChanges>,
+        certificates: Ports,
+        config: &KeySpaceConfig,
+    ) -> Self {
+        let admission = Arc::clone(&replica.calls.admission);
+        let etcd = Self {
+            waiting: waiting::Waiting::new(Arc::clone(&replica.publisher)),
+            kv_hub: kv_hub::KvHub::new(
+                Arc::clone(&admission),
+                Arc::clone(&replica.publisher),
+                Arc::clone(&replica.metrics),
+                config.watch_progress_notify_interval,
+            ),
+            replica,
+            member_changes,
+            certificates,
             deleted: Arc::default(),
             granted: Arc::default(),
             lease_ids: Arc::default(),
@@ -113,22 +126,29 @@ impl Etcd {
                 config.auth_token_ttl,
                 admission,
             ),
-        }
+        };
+        tokio::spawn(Arc::clone(&etcd.kv_hub).dispatch_forever());
+        tokio::spawn(group_history::trim_group_history_forever(etcd.clone()));
+        tokio::spawn(compaction::compact_forever(
+            etcd.clone(),
+            config.auto_compaction,
+        ));
+        etcd
     }
 
     /// The header of every answer.
     pub(crate) fn header(&self, revision: u64) -> pb::ResponseHeader {
         pb::ResponseHeader {
-            cluster_id: self.api.cluster.0,
-            member_id: self.api.own.0,
+            cluster_id: self.replica.cluster.0,
+            member_id: self.replica.own.0,
             revision: convert::signed(revision),
-            raft_term: self.api.role.borrow().term.0,
+            raft_term: self.replica.role.borrow().term.0,
         }
     }
 
     /// Refuses callers that are not administrators, if authentication is on.
     pub(crate) fn check_admin(&self, caller: &Caller) -> Result<(), Status> {
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         caller.check(version.state.auth(), AuthStore::check_admin)
     }
 
@@ -141,7 +161,7 @@ impl Etcd {
 
     /// Refuses callers without a user, if authentication is on.
     pub(crate) fn check_known(&self, caller: &Caller) -> Result<(), Status> {
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         caller.check(version.state.auth(), AuthStore::check_known)
     }
 
@@ -160,7 +180,7 @@ impl Etcd {
             let Some(command) = again.as_mut().filter(|_| is_old) else {
                 break;
             };
-            let version = self.api.publisher.version();
+            let version = self.replica.version();
             let user = caller.user_at(version.state.auth());
             caller::replace(command, user.map_err(|error| errors::of_auth(&error))?);
             outcome = self.apply_once(caller, command.clone()).await?;
@@ -177,7 +197,7 @@ impl Etcd {
         let lag_max = (caller.context.origin.timeout).map_or(lag_max, |it| lag_max.min(it / 4));
         let (outcome, index) = self.propose(caller, command).await?;
         // The change is applied already: don't wait long if this server lags.
-        let reached = self.api.publisher.reached(index, Revision::ZERO);
+        let reached = self.replica.publisher.reached(index, Revision::ZERO);
         let _ = tokio::time::timeout(lag_max, reached).await;
         Ok(outcome)
     }
@@ -195,14 +215,14 @@ impl Etcd {
             // Name the token's user, even if access control is off, or not yet on at this server.
             _ => caller.sharer(),
         };
-        let proposal = self.api.proposal(
+        let proposal = self.replica.proposal(
             principal,
             caller.context.trace(),
             RequestKey::Unkeyed,
             api::CONTRACT,
             command,
         );
-        match self.api.calls.call(&caller.context, proposal).await {
+        match self.replica.calls.call(&caller.context, proposal).await {
             Answer::Applied { outcome, index } => Ok((outcome, index)),
             Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
@@ -213,7 +233,13 @@ impl Etcd {
     /// Refuses a caller that can ask another server, if this one is cut off. Other calls wait for a
     /// leader in the replica.
     async fn await_leader(&self, caller: &Caller) -> Result<(), Status> {
-        if caller.retries && !self.api.contact.finds_leader(elsewhere::HOLD_TIME).await {
+        if caller.retries
+            && !self
+                .replica
+                .contact
+                .finds_leader(elsewhere::HOLD_TIME)
+                .await
+        {
             return Err(errors::of_refusal(Refusal::NoLeader));
         }
         Ok(())
@@ -239,7 +265,7 @@ impl Etcd {
             let is_late = began.elapsed() >= patience || contact.check_lag(patience).is_err();
             contact.is_cut_off() || is_late && contact.is_unfit_for_leases()
         };
-        let index = self.api.contact.unless(is_hopeless, index).await;
+        let index = self.replica.contact.unless(is_hopeless, index).await;
         index.ok_or_else(behind)?
     }
 
@@ -251,15 +277,15 @@ impl Etcd {
         serializable: bool,
     ) -> Result<Arc<Version>, Status> {
         let index = if serializable {
-            (self.api.contact.caught_up().await).map_err(|_| behind())?;
+            (self.replica.contact.caught_up().await).map_err(|_| behind())?;
             LogIndex::ZERO
-        } else if self.api.contact.is_stuck() {
+        } else if self.replica.contact.is_stuck() {
             return Err(behind());
         } else {
             self.read_index_for(caller).await?
         };
         let reached = async {
-            drop(self.api.publisher.reached(index, Revision::ZERO).await);
+            drop(self.replica.publisher.reached(index, Revision::ZERO).await);
             self.reached(caller.min_revision).await
         };
         tokio::time::timeout(REACH_TIMEOUT, reached)
@@ -269,9 +295,9 @@ impl Etcd {
 
     /// Waits for a version that has a key-value revision.
     async fn reached(&self, revision: u64) -> Arc<Version> {
-        let mut changes = self.api.publisher.changes();
+        let mut changes = self.replica.publisher.changes();
         loop {
-            let version = self.api.publisher.version();
+            let version = self.replica.version();
             if version.state.kv().revision() >= revision {
                 return version;
             }
@@ -286,7 +312,7 @@ impl Etcd {
 
     /// The index of what was committed anywhere when the call arrived.
     pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, Status> {
-        match self.api.calls.call(context, Call::Read).await {
+        match self.replica.calls.call(context, Call::Read).await {
             Answer::ReadAt { index } => Ok(index),
             Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
@@ -296,7 +322,7 @@ impl Etcd {
 
     /// The newest revision, for answers that concern no version in particular.
     pub(crate) fn revision_now(&self) -> u64 {
-        self.api.publisher.version().state.kv().revision()
+        self.replica.version().state.kv().revision()
     }
 }
 
@@ -338,6 +364,6 @@ pub(crate) fn routes(etcd: &Etcd, gate: Gate) -> Router {
         .into_axum_router()
         .reset_fallback()
         .layer(axum::middleware::from_fn_with_state(gate, gate::pass));
-    let json = gateway::routes(&grpc, &etcd.api.calls.admission);
+    let json = gateway::routes(&grpc, &etcd.replica.calls.admission);
     grpc.merge(json)
 }

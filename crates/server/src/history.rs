@@ -26,9 +26,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
+use quorate_consensus::TimingBounds;
 use quorate_coord::{Command, ShardCommand};
 use quorate_types::{
-    ClusterId, ClusterTime, LogIndex, NodeName, ReplicaReport, SessionId, TenureId, TraceId,
+    ClusterId, ClusterTime, NodeName, ReplicaReport, SessionId, TenureId, TraceId,
 };
 
 use self::diagnosis::{Crash, Silence, Trouble};
@@ -38,10 +39,11 @@ pub use self::report::{
     Sample,
 };
 pub use self::timelines::Happening;
-use crate::api::ApiState;
 use crate::clock;
 use crate::config::{AutoCompaction, ServerConfig};
 use crate::publish::Version;
+use crate::replica::ReplicaHandle;
+use crate::warnings::ServerWarnings;
 
 const FILE: &str = "history.json";
 const HOUR_MS: u64 = 3_600_000;
@@ -50,11 +52,11 @@ const HOURS_MAX: usize = 30 * 24;
 const EVENTS_MAX: usize = 4_096;
 /// The most different TTLs in one hour.
 const TTLS_MAX: usize = 16;
-const LOG_ENDS: usize = 4;
-
 pub(crate) struct History {
+    replica: Arc<ReplicaHandle>,
     path: PathBuf,
-    cluster: ClusterId,
+    timing: TimingBounds,
+    ttl_ms_min_safe: u64,
     pub(crate) quota_bytes: Option<u64>,
     compaction: AutoCompaction,
     events: Mutex<Events>,
@@ -62,8 +64,6 @@ pub(crate) struct History {
     samples: Mutex<Vec<(u64, Sample)>>,
     /// The histogram of syncs in each of the last minutes.
     syncs: Mutex<VecDeque<(u64, report::Buckets)>>,
-    /// The end of the log in each of the last seconds.
-    log_ends: Mutex<VecDeque<LogIndex>>,
     /// The histogram of calls at the start of each of the last minutes.
     calls: Mutex<VecDeque<activity::Reading>>,
     tracker: Mutex<tracker::Tracker>,
@@ -127,7 +127,7 @@ impl Events {
 }
 
 impl History {
-    pub(crate) fn load(config: &ServerConfig) -> Self {
+    pub(crate) fn load(config: &ServerConfig, replica: Arc<ReplicaHandle>) -> Self {
         let (path, cluster) = (config.data_dir.join(FILE), config.cluster_id());
         let saved = serde_json::from_slice::<(ClusterId, Events)>(
             &std::fs::read(&path).unwrap_or_default(),
@@ -140,14 +140,15 @@ impl History {
         let started = format!("it started with release {}", crate::VERSION);
         timelines::add(&mut events.servers, &config.name, started, false);
         Self {
+            replica,
             path,
-            cluster,
+            timing: config.timing,
+            ttl_ms_min_safe: config.ttl_ms_min_safe(),
             quota_bytes: config.key_space.quota_bytes,
             compaction: config.key_space.auto_compaction,
             events: Mutex::new(events),
             samples: Mutex::default(),
             syncs: Mutex::new([(0, Vec::new())].into()),
-            log_ends: Mutex::new([LogIndex::ZERO; LOG_ENDS].into()),
             calls: Mutex::default(),
             tracker: Mutex::default(),
             silences: Mutex::default(),
@@ -171,7 +172,7 @@ impl History {
         }
         self.has_news.store(false, Ordering::Relaxed);
         let events = lock(&self.events).clone();
-        let text = serde_json::to_vec(&(self.cluster, events)).expect("it has a JSON form");
+        let text = serde_json::to_vec(&(self.replica.cluster, events)).expect("it has a JSON form");
         let aside = self.path.with_extension("new");
         let written = std::fs::write(&aside, text).and_then(|()| self.stamp(&aside));
         if let Err(error) = written.and_then(|()| std::fs::rename(&aside, &self.path)) {
@@ -209,15 +210,6 @@ impl History {
             .into_iter()
             .map(|(node, expiry)| (node.clone(), expiry.at_ms)))
         .collect()
-    }
-
-    /// The last entry that has been in this server's log for three seconds.
-    pub(crate) fn old_log_end(&self) -> LogIndex {
-        lock(&self.log_ends)
-            .iter()
-            .copied()
-            .min()
-            .unwrap_or_default()
     }
 
     /// The wall time of a moment in cluster time, no later than `now_ms`.
@@ -331,10 +323,11 @@ impl History {
     }
 }
 
-pub(crate) fn spawn_observers(api: &Arc<ApiState>) {
-    tokio::spawn(tracker::follow_forever(Arc::clone(api)));
-    tokio::spawn(outages::record_forever(Arc::clone(api)));
-    tokio::spawn(timelines::follow_health(Arc::clone(api)));
-    tokio::spawn(sampler::sample_forever(Arc::clone(api)));
-    tokio::spawn(sampler::follow_leadership(Arc::clone(api)));
+pub(crate) fn spawn_observers(history: &Arc<History>, warnings: Arc<ServerWarnings>) {
+    let (history, peers) = (|| Arc::clone(history), Arc::clone(&warnings.peers));
+    tokio::spawn(tracker::follow_forever(history()));
+    tokio::spawn(outages::record_forever(history()));
+    tokio::spawn(timelines::follow_health(history()));
+    tokio::spawn(sampler::sample_forever(history(), warnings));
+    tokio::spawn(sampler::follow_leadership(history(), peers));
 }

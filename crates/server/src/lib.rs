@@ -5,6 +5,7 @@
 //! simulator also runs.
 //!
 //! Begin with [`Server`], which wires everything, and the step thread, which drives the replica.
+//! ARCHITECTURE.md, "Inside `server`", has the layers of the modules.
 
 pub mod audit_lines;
 pub mod config;
@@ -13,22 +14,27 @@ pub mod history;
 mod access;
 mod admission;
 mod api;
+mod audit;
 mod clock;
-mod contact;
 mod context;
 mod data;
 mod entry_label;
 mod etcd;
 mod http;
+mod inbox;
+mod member_changes;
 mod membership;
 mod metrics;
 mod open_files;
 mod operation_watch;
+mod overload;
 mod peer;
 mod policy;
+mod port;
 mod probes;
 mod publish;
-mod record;
+mod recent;
+mod replica;
 mod server;
 mod slow_leader;
 mod stop;
@@ -37,10 +43,10 @@ mod throttle;
 mod tls;
 mod traces;
 mod upkeep;
+mod warnings;
 mod witness;
 mod zookeeper;
 
-pub use api::links::{peer_unreachable, server_lags};
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};
 pub use data::boot::{BootError, identity_in};
 pub use data::recover::{Dropped, Rescued};
@@ -53,6 +59,7 @@ pub use server::{Listeners, RunningServer, Server, StartError};
 pub use stop::StopReason;
 pub use threads::step::RoleView;
 pub use tls::{TlsError, certificate_expiry, provider as crypto_provider};
+pub use warnings::links::{peer_unreachable, server_lags};
 
 /// The version of this software.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_coord::{Operation, Outage, State, StepPhase};
 use quorate_types::OperationNumber;
+use quorate_wire::api::StepStatus;
 
 use crate::publish::Publisher;
 
@@ -73,7 +74,7 @@ fn log_changes(number: OperationNumber, old: Option<&Operation>, new: &Operation
         for (at, step) in new.steps.iter().enumerate() {
             let was = old_steps.next().map_or(StepPhase::Waiting, |it| it.phase);
             if let Some(node) = step.node.as_ref().filter(|_| was != step.phase) {
-                let status = crate::api::step_status(step.phase);
+                let status = step_status(step.phase);
                 tracing::info!(operation, step = at, ?node, attempt = step.attempt, ?status, said = ?step.said, "step changed");
             }
         }
@@ -94,5 +95,18 @@ fn log_changes(number: OperationNumber, old: Option<&Operation>, new: &Operation
             skipped = new.steps_skipped(),
             "operation ended"
         );
+    }
+}
+
+pub(crate) fn step_status(phase: StepPhase) -> StepStatus {
+    match phase {
+        StepPhase::Waiting => StepStatus::Waiting,
+        StepPhase::Clearing => StepStatus::Clearing,
+        StepPhase::Ordered { .. } => StepStatus::Running,
+        StepPhase::Returning => StepStatus::Returning,
+        StepPhase::Done => StepStatus::Done,
+        StepPhase::Failed => StepStatus::Failed,
+        StepPhase::Undone => StepStatus::Undone,
+        StepPhase::Skipped => StepStatus::Skipped,
     }
 }

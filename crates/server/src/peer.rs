@@ -25,6 +25,7 @@ mod lost_disks;
 mod path;
 mod probation;
 mod pulse;
+pub(crate) mod roster;
 mod stream;
 pub(crate) mod tls_rollout;
 mod trouble;
@@ -40,9 +41,9 @@ pub(crate) use probation::Probation;
 use path::Path;
 
 use crate::admission::memory::Memory;
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
-use crate::publish::recent::Summary;
-use crate::threads::inbox::Inbox;
+use crate::recent::Summary;
 
 /// All lanes, in the order of their numbers on the wire.
 pub(crate) const LANES: [Lane; 3] = [Lane::Vital, Lane::Log, Lane::Bulk];
@@ -76,7 +77,7 @@ pub(crate) struct Lanes {
 }
 
 impl Peers {
-    /// Starts without queues: [`membership`](crate::membership) adds them.
+    /// Starts without queues: [`roster`] adds them.
     pub(crate) fn new(memory: Arc<Memory>) -> Self {
         Self {
             links: RwLock::default(),

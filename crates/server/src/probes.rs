@@ -15,44 +15,48 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::api::ApiState;
 use crate::context::CallContext;
+use crate::peer::Introduction;
+use crate::replica::ReplicaHandle;
 use crate::stop::Stop;
 use crate::witness;
+use crate::zookeeper::ZooKeeperPort;
 
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
-struct Web {
-    api: Arc<ApiState>,
-    stop: Stop,
+pub(crate) struct Probes {
+    pub(crate) replica: Arc<ReplicaHandle>,
+    pub(crate) introduction: Arc<Introduction>,
+    pub(crate) zookeeper: Option<Arc<ZooKeeperPort>>,
+    pub(crate) stop: Stop,
 }
 
-pub(crate) fn routes(api: Arc<ApiState>, stop: Stop) -> Router {
+pub(crate) fn routes(probes: Probes) -> Router {
     Router::new()
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
         .route("/health", get(health))
         .route("/version", get(version))
         .route("/metrics", get(metrics))
-        .with_state(Web { api, stop })
+        .with_state(probes)
 }
 
 /// Answers whether the process works: its step thread answers and its disk has not failed. It may
 /// be cut off from the others, because a restart would not help against that.
-async fn livez(State(web): State<Web>) -> Response {
-    match failure(&web).await {
+async fn livez(State(probes): State<Probes>) -> Response {
+    match failure(&probes).await {
         None => "ok\n".into_response(),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
     }
 }
 
 /// The reason why the process does not work, if any.
-async fn failure(web: &Web) -> Option<String> {
-    if let Some(reason) = web.stop.reason() {
+async fn failure(probes: &Probes) -> Option<String> {
+    if let Some(reason) = probes.stop.reason() {
         return Some(reason.to_string());
     }
-    let status = timeout(READY_TIMEOUT, web.api.calls.status()).await;
+    let status = timeout(READY_TIMEOUT, probes.replica.calls.status()).await;
     status
         .is_err()
         .then(|| "the step thread does not answer".to_owned())
@@ -64,15 +68,15 @@ struct Verbose {
 }
 
 /// The name of each check, and why it has failed.
-async fn checks(web: &Web) -> [(&'static str, Option<String>); 3] {
-    let status = timeout(READY_TIMEOUT, web.api.calls.status()).await;
+async fn checks(probes: &Probes) -> [(&'static str, Option<String>); 3] {
+    let status = timeout(READY_TIMEOUT, probes.replica.calls.status()).await;
     let stalled = status.ok().flatten().and_then(|status| status.disk_stalled);
     let stalled =
         stalled.map(|lasts| format!("it has finished no write for {:.1} s", lasts.as_secs_f64()));
-    let disk = web.stop.reason().map(|reason| reason.to_string());
+    let disk = probes.stop.reason().map(|reason| reason.to_string());
     let disk = disk.or(stalled);
-    let leader = web
-        .api
+    let leader = probes
+        .replica
         .role
         .borrow()
         .leader
@@ -80,9 +84,9 @@ async fn checks(web: &Web) -> [(&'static str, Option<String>); 3] {
         .then(|| "no leader is known".to_owned());
     // A linearizable read proves that a leader can be reached and has applied an entry of its own
     // term, and that this server keeps up.
-    let read = match witness::refusal(&web.api) {
+    let read = match witness::refusal(&probes.replica) {
         Some(refusal) => Some(refusal.to_string()),
-        None => match timeout(READY_TIMEOUT, web.api.read_index(&CallContext::NONE)).await {
+        None => match timeout(READY_TIMEOUT, probes.replica.read_index(&CallContext::NONE)).await {
             Ok(Ok(_)) => None,
             Ok(Err(error)) => Some(error.to_string()),
             Err(_) => Some("no answer in time".to_owned()),
@@ -92,8 +96,8 @@ async fn checks(web: &Web) -> [(&'static str, Option<String>); 3] {
 }
 
 /// Answers whether the server can take calls now.
-async fn readyz(State(web): State<Web>, Query(query): Query<Verbose>) -> Response {
-    let checks = checks(&web).await;
+async fn readyz(State(probes): State<Probes>, Query(query): Query<Verbose>) -> Response {
+    let checks = checks(&probes).await;
     let ready = checks.iter().all(|(_, failure)| failure.is_none());
     let status = if ready {
         StatusCode::OK
@@ -145,18 +149,18 @@ impl HealthAsked {
 
 /// Answers like `/readyz` (or `/livez`) in the format of etcd's `/health`, and fails while an alarm
 /// is on.
-async fn health(State(web): State<Web>, RawQuery(query): RawQuery) -> Response {
+async fn health(State(probes): State<Probes>, RawQuery(query): RawQuery) -> Response {
     let asked = HealthAsked::parse(&query.unwrap_or_default());
-    let version = web.api.publisher.version();
+    let version = probes.replica.version();
     let alarms = version.state.alarms();
     let alarms = alarms.map(|(kind, _)| crate::etcd::alarm_name(kind));
     let alarms = alarms.filter(|alarm| !asked.excluded.iter().any(|excluded| excluded == alarm));
     let mut failed: Vec<_> = alarms.map(|alarm| format!("ALARM {alarm}")).collect();
     failed.dedup();
     if asked.serializable {
-        failed.extend(failure(&web).await);
+        failed.extend(failure(&probes).await);
     } else {
-        let checks = checks(&web).await.into_iter();
+        let checks = checks(&probes).await.into_iter();
         failed.extend(checks.filter_map(|(_, failure)| failure));
     }
     let (status, health) = if failed.is_empty() {
@@ -180,7 +184,7 @@ struct Version {
     feature_level: u32,
 }
 
-async fn version(State(web): State<Web>) -> Json<Version> {
+async fn version(State(probes): State<Probes>) -> Json<Version> {
     Json(Version {
         etcdserver: crate::etcd::COMPATIBLE_VERSION,
         etcdcluster: crate::etcd::COMPATIBLE_CLUSTER_VERSION,
@@ -188,7 +192,7 @@ async fn version(State(web): State<Web>) -> Json<Version> {
         version: crate::VERSION,
         contract_min: *quorate_coord::CONTRACT_VERSIONS.start(),
         contract_max: *quorate_coord::CONTRACT_VERSIONS.end(),
-        feature_level: web.api.publisher.version().state.feature_level().0,
+        feature_level: probes.replica.version().state.feature_level().0,
     })
 }
 
@@ -212,8 +216,8 @@ fn leaderless_groups(state: &quorate_coord::State) -> usize {
     crashed + state.groups().iter().filter(is_missed).count() - shards.filter(is_missed).count()
 }
 
-async fn metrics(State(web): State<Web>) -> Response {
-    let (metrics, version) = (&web.api.metrics, web.api.publisher.version());
+async fn metrics(State(probes): State<Probes>) -> Response {
+    let (metrics, version) = (&probes.replica.metrics, probes.replica.version());
     for phase in Phase::ALL {
         let count = version.state.groups().count_in(phase);
         metrics.set_groups(phase.name(), count);
@@ -224,14 +228,14 @@ async fn metrics(State(web): State<Web>) -> Response {
     }
     metrics
         .members
-        .set(web.api.membership.borrow().members().len() as f64);
+        .set(probes.replica.membership.borrow().members().len() as f64);
     let shards = version.shard_health();
     metrics.shards_leaderless.set(shards.leaderless);
     metrics.shards_under_replicated.set(shards.under_replicated);
     metrics
         .trace_export_failing
-        .set(u8::from(web.api.calls.traces.is_failing()));
-    (metrics.majority_lost).set(u8::from(web.api.introduction.is_survivor()));
+        .set(u8::from(probes.replica.calls.traces.is_failing()));
+    (metrics.majority_lost).set(u8::from(probes.introduction.is_survivor()));
     metrics.shards_stuck.set(shards.stuck);
     let recovered = crate::api::warnings::recovered_sets(&version).count();
     metrics.sets_recovered.set(recovered as u32);
@@ -254,7 +258,7 @@ async fn metrics(State(web): State<Web>) -> Response {
     metrics.zookeeper_sessions.set(tree.sessions().len() as f64);
     metrics.zookeeper_znodes.set(tree.count() as f64);
     metrics.zookeeper_size_bytes.set(tree.size_bytes() as f64);
-    if let Some(port) = &web.api.zookeeper {
+    if let Some(port) = &probes.zookeeper {
         metrics.zookeeper_watches.set(port.usage().1 as f64);
     }
     for kind in [AlarmKind::NoSpace, AlarmKind::Corrupt] {
@@ -264,7 +268,7 @@ async fn metrics(State(web): State<Web>) -> Response {
         );
     }
     metrics.set_sessions(version.state.sessions().count());
-    if let Ok(Some(status)) = timeout(READY_TIMEOUT, web.api.calls.status()).await {
+    if let Ok(Some(status)) = timeout(READY_TIMEOUT, probes.replica.calls.status()).await {
         metrics
             .expiry_lag_seconds
             .set(status.expiry_lag.unwrap_or_default().as_secs_f64());

@@ -10,20 +10,21 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use quorate_coord::{Event, State};
+use quorate_coord::{Event, Group, State};
 use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
 use quorate_types::{
-    ClusterTime, DirectiveSeq, GroupKey, LogIndex, Revision, SessionKey, WallTime,
+    Cause, ClusterTime, DirectiveSeq, GroupKey, LogIndex, Phase, Revision, SessionId, SessionKey,
+    WallTime,
 };
 use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
 
-use crate::api::deltas::{self, Delta, Source};
-use crate::history::interruptions::serves_without_agent;
+use self::deltas::{Delta, Source};
 
-pub(crate) mod kv_hub;
+pub(crate) mod deltas;
 pub(crate) mod node_hub;
-pub(crate) mod recent;
+#[cfg(test)]
+pub(crate) mod space;
 mod tree_feed;
 mod waiting;
 
@@ -171,7 +172,7 @@ impl Publisher {
 
     /// The version that the first compaction since the last call has replaced. It may have changes
     /// that synced watches have yet to get, and that no later version has.
-    fn take_before_compaction(&self) -> Option<Arc<Version>> {
+    pub(crate) fn take_before_compaction(&self) -> Option<Arc<Version>> {
         self.before_compaction.swap(None)
     }
 
@@ -406,9 +407,24 @@ fn by_session(applied: &[AppliedEntry]) -> BySession {
     sessions
 }
 
+/// Whether a database's primary goes on although its agent's session has expired. Its healthy
+/// replicas then answer no poll.
+pub(crate) fn serves_without_agent(state: &State, group: &Group) -> bool {
+    let is_healthy = |id: &SessionId| {
+        let node = state.session(*id).and_then(|session| session.node.as_ref());
+        node.is_some_and(|node| state.nodes().outage_of(node).is_none())
+    };
+    let last_led = (group.history.iter()).rfind(|past| past.activated_at.is_some());
+    (group.spec.is_database() && group.phase == Phase::Polling)
+        && last_led.is_some_and(|past| past.cause == Cause::Expired)
+        && group.tenure.as_ref().is_some_and(|poll| {
+            poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)
+        })
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
-    use quorate_types::{Cause, SessionId, Term, TraceId};
+    use quorate_types::{Term, TraceId};
 
     use super::*;
 
@@ -474,8 +490,8 @@ pub(crate) mod tests {
     #[test]
     fn the_version_before_a_large_deletion_is_left_to_another_thread() {
         for (keys, is_retired) in [(LARGE_EVENTS, false), (LARGE_EVENTS + 1, true)] {
-            let mut space = crate::etcd::space::Space::default();
-            (1..keys).for_each(|key| space.apply(crate::etcd::space::put(&key.to_string(), "")));
+            let mut space = space::Space::default();
+            (1..keys).for_each(|key| space.apply(space::put(&key.to_string(), "")));
             space.put("last", "");
             let retired = space.publisher.publish(applied(1 << 20, Vec::new()));
             assert_eq!(retired.is_some(), is_retired);

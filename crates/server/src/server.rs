@@ -12,30 +12,23 @@ use quorate_coord::State;
 use quorate_replica::Input;
 use quorate_types::{LogIndex, ReplicaId};
 use tokio::runtime::Runtime;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Notify, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::api::ApiState;
 use crate::clock;
 use crate::config::{ConfigError, ServerConfig};
 use crate::data::boot::{self, BootError, SharedDataDir};
 use crate::history::History;
-use crate::http::Clients;
 use crate::http::limits::listen;
-use crate::membership::Known;
-use crate::metrics::Metrics;
 use crate::open_files::{OPEN_FILES_MIN, open_files_max};
 use crate::peer::{self, Peers};
-use crate::publish::Publisher;
+use crate::port::Clients;
+use crate::replica::ReplicaHandle;
 use crate::stop::{Stop, StopReason};
-use crate::threads::inbox::Inbox;
 use crate::threads::scrub;
 use crate::threads::step::RoleView;
 use crate::tls::{Ports, TlsError};
-use crate::traces::Traces;
 
-/// How long a call may wait for a leader, or for its answer.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a removed member keeps running to send its last messages.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How often a stopping leader tries to hand over.
@@ -191,15 +184,10 @@ fn open_ports(config: &ServerConfig) -> Result<Ports, StartError> {
 pub struct RunningServer {
     client_address: SocketAddr,
     peer_address: SocketAddr,
-    own: ReplicaId,
     shutdown_timeout: Duration,
     stop: Stop,
-    inbox: Arc<Inbox>,
-    role: watch::Receiver<RoleView>,
-    known: watch::Receiver<Arc<Known>>,
-    publisher: Arc<Publisher>,
+    replica: Arc<ReplicaHandle>,
     peers: Arc<Peers>,
-    metrics: Arc<Metrics>,
     data_dir: SharedDataDir,
     runtime: Option<Runtime>,
     /// Connections to peers end when this is dropped.
@@ -211,9 +199,7 @@ pub struct RunningServer {
     zookeeper: Option<AbortOnDropHandle<()>>,
     zookeeper_address: Option<SocketAddr>,
     refresh: Arc<Notify>,
-    traces: Arc<Traces>,
     history: Arc<History>,
-    api: std::sync::Weak<ApiState>,
     scrub: Option<scrub::Wake>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -221,7 +207,7 @@ pub struct RunningServer {
 impl std::fmt::Debug for RunningServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("RunningServer")
-            .field("own", &self.own)
+            .field("own", &self.replica.own)
             .field("client_address", &self.client_address)
             .finish_non_exhaustive()
     }
@@ -260,38 +246,39 @@ impl RunningServer {
     /// The member's id.
     #[must_use]
     pub fn id(&self) -> ReplicaId {
-        self.own
+        self.replica.own
     }
 
     /// Role, term and leader, as this server knows them.
     #[must_use]
     pub fn role_view(&self) -> RoleView {
-        *self.role.borrow()
+        *self.replica.role.borrow()
     }
 
     /// The last log index applied on this server.
     #[must_use]
     pub fn applied(&self) -> LogIndex {
-        self.publisher.version().applied
+        self.replica.version().applied
     }
 
     /// The state that this server has applied.
     #[must_use]
     pub fn state(&self) -> State {
-        self.publisher.version().state.clone()
+        self.replica.version().state.clone()
     }
 
     /// The digest of the applied state, for comparison with other servers at the same index.
     #[must_use]
     pub fn digest(&self) -> (LogIndex, u64) {
-        let version = self.publisher.version();
+        let version = self.replica.version();
         (version.applied, version.state.digest())
     }
 
     /// Waits until this server has applied an index.
     pub async fn wait_applied(&self, index: LogIndex) {
         drop(
-            self.publisher
+            self.replica
+                .publisher
                 .reached(index, quorate_types::Revision::ZERO)
                 .await,
         );
@@ -300,7 +287,7 @@ impl RunningServer {
     /// The metrics in Prometheus' text format.
     #[must_use]
     pub fn metrics_text(&self) -> String {
-        self.metrics.render()
+        self.replica.metrics.render()
     }
 
     /// Checks the log and snapshots for damage now instead of at the next scheduled time.
@@ -344,7 +331,7 @@ impl RunningServer {
             // An attempt fails while its successor lags.
             let asking = async {
                 loop {
-                    self.inbox.push(Input::HandOver);
+                    self.replica.calls.inbox.push(Input::HandOver);
                     tokio::time::sleep(HAND_OVER_EVERY).await;
                 }
             };
@@ -360,10 +347,11 @@ impl RunningServer {
         self.zookeeper.take();
         if let Some(clients) = self.clients.take() {
             clients.finish(LAST_CALLS).await;
-            if let Some(api) = self.api.upgrade() {
-                drop(tokio::time::timeout(LAST_DENIALS, api.record_denials()).await);
-            }
-            let (traces, history) = (Arc::clone(&self.traces), Arc::clone(&self.history));
+            drop(tokio::time::timeout(LAST_DENIALS, self.replica.record_denials()).await);
+            let (traces, history) = (
+                Arc::clone(&self.replica.calls.traces),
+                Arc::clone(&self.history),
+            );
             // A file in an emptied directory would be in the way of a restore.
             let has_disk = !matches!(self.stop.reason(), Some(StopReason::Storage(_)));
             let flushing = tokio::task::spawn_blocking(move || {
@@ -382,11 +370,11 @@ impl RunningServer {
 
     /// The other members that may lead.
     fn possible_successors(&self) -> Vec<ReplicaId> {
-        let known = self.known.borrow();
+        let known = self.replica.membership.borrow();
         let configuration = &known.configuration;
         let voters = configuration.voters().into_iter();
         voters
-            .filter(|id| *id != self.own && configuration.may_lead(*id))
+            .filter(|id| *id != self.replica.own && configuration.may_lead(*id))
             .collect()
     }
 
@@ -401,13 +389,13 @@ impl RunningServer {
 
     /// Waits until another server leads and an entry of its term is applied here.
     async fn succeeded(&self) {
-        let mut role = self.role.clone();
+        let mut role = self.replica.role.clone();
         let successor = role.wait_for(|now| now.role != Role::Leader && now.leader.is_some());
         let Ok(term) = successor.await.map(|now| now.term) else {
             return; // the step thread has ended; `stop` has the reason
         };
-        let mut changes = self.publisher.changes();
-        while self.publisher.version().state.applied().1 < term {
+        let mut changes = self.replica.publisher.changes();
+        while self.replica.version().state.applied().1 < term {
             if changes.changed().await.is_err() {
                 return;
             }
@@ -417,7 +405,7 @@ impl RunningServer {
 
 impl Drop for RunningServer {
     fn drop(&mut self) {
-        self.inbox.close();
+        self.replica.calls.inbox.close();
         self.stop.leave(StopReason::Asked);
         if let Some(runtime) = self.runtime.take() {
             // A runtime must not be dropped inside a task of another one, so use a thread.

@@ -12,7 +12,8 @@ use quorate_coord::OverloadCommand;
 use quorate_replica::Request;
 use tokio::time::sleep;
 
-use crate::api::ApiState;
+use crate::replica::ReplicaHandle;
+use crate::threads::watchdog::Watched;
 
 /// The delay is the median of this many samples, one each second.
 const SAMPLES: usize = 30;
@@ -56,20 +57,20 @@ async fn oversleep() -> Duration {
 }
 
 /// Runs until it is dropped.
-pub(crate) async fn follow_forever(api: Arc<ApiState>) {
+pub(crate) async fn follow_forever(replica: Arc<ReplicaHandle>, watched: Arc<Watched>) {
     let (mut delays, mut answered) = (Delays::default(), None);
     loop {
         sleep(Duration::from_secs(1)).await;
-        let syncs = api.watched.syncs.summary(Instant::now());
-        let sample = api.watched.wake_delay().max(oversleep().await)
+        let syncs = watched.syncs.summary(Instant::now());
+        let sample = watched.wake_delay().max(oversleep().await)
             + syncs.map_or(Duration::ZERO, |it| it.typical);
         let Some(delay) = delays.note(sample) else {
             continue;
         };
-        api.metrics.own_delay_seconds.set(delay.as_secs_f64());
-        let leader = api.role.borrow().leader;
+        replica.metrics.own_delay_seconds.set(delay.as_secs_f64());
+        let leader = replica.role.borrow().leader;
         let (said, now) = {
-            let version = api.publisher.version();
+            let version = replica.version();
             (
                 version.state.overload().slow_leader,
                 version.cluster_time_now(),
@@ -79,37 +80,37 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
             continue;
         }
         let said = said.filter(|it| now.ms_since(it.at) < REPEAT_MS);
-        let configuration = api.membership.borrow().configuration.clone();
+        let configuration = replica.membership.borrow().configuration.clone();
         let voters = configuration.voters();
         match said {
-            None if leader == Some(api.own) && delay >= SLOW_FROM && voters.len() > 1 => {
+            None if leader == Some(replica.own) && delay >= SLOW_FROM && voters.len() > 1 => {
                 tracing::info!(
                     ?delay,
                     "this leader is slow: a much faster follower may take over"
                 );
-                let (server, delay_us) = (api.own, delay.as_micros() as u64);
-                (api.report_load(OverloadCommand::SlowLeader { server, delay_us })).await;
+                let (server, delay_us) = (replica.own, delay.as_micros() as u64);
+                (replica.report_load(OverloadCommand::SlowLeader { server, delay_us })).await;
             }
             Some(said) if answered.replace(said) != Some(said) => {
                 let leader_delay = Duration::from_micros(said.delay_us);
                 // A hung disk finishes no sync, so its median stays low.
-                let syncing = api.watched.sync.lasts(crate::clock::now());
+                let syncing = watched.sync.lasts(crate::clock::now());
                 let is_faster = (delay * FASTER).max(syncing) < leader_delay;
-                if !is_faster || !configuration.may_relieve(api.own, said.server) {
+                if !is_faster || !configuration.may_relieve(replica.own, said.server) {
                     continue;
                 }
                 let before = voters
                     .iter()
-                    .filter(|it| **it < api.own && **it != said.server);
+                    .filter(|it| **it < replica.own && **it != said.server);
                 sleep(TURN * before.count() as u32).await;
-                if api.role.borrow().leader == leader {
+                if replica.role.borrow().leader == leader {
                     tracing::warn!(
                         ?delay,
                         leader_delay_us = said.delay_us,
                         "asking the slow leader to hand over"
                     );
-                    let to = Some(api.own);
-                    api.calls.ask(Request::TransferLeader { to }).await;
+                    let to = Some(replica.own);
+                    replica.calls.ask(Request::TransferLeader { to }).await;
                 }
             }
             _ => {}

@@ -3,10 +3,10 @@
 //! All of them block, on the disk or for work, so they do not run on the network's runtime.
 
 pub(crate) mod apply;
+pub(crate) mod audit;
 pub(crate) mod crowding;
-pub(crate) mod inbox;
+pub(crate) mod laggard;
 pub(crate) mod planner;
-pub(crate) mod record;
 pub(crate) mod scrub;
 pub(crate) mod snapshot;
 pub(crate) mod step;

@@ -24,12 +24,12 @@ use tokio::time::timeout;
 use self::hub::Hub;
 use self::socket::{Accepted, Ended};
 use crate::admission::footprint::Footprint;
-use crate::api::ApiState;
 use crate::config::ZooKeeperConfig;
 use crate::http::pacer::yield_to_ready;
 use crate::http::slots::{Slot, Slots};
+use crate::replica::ReplicaHandle;
 use crate::throttle::Throttle;
-use crate::tls::{Names, anonymous, subject_of};
+use crate::tls::{Names, Port, anonymous, subject_of};
 
 const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long `quorate status` names a client that was turned away.
@@ -38,6 +38,9 @@ const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
 /// What the port's connections share. The rest of the server reads it for status and metrics.
 pub(crate) struct ZooKeeperPort {
     pub(crate) config: ZooKeeperConfig,
+    tls: Option<Arc<Port>>,
+    /// Of keys and znodes together.
+    quota_bytes: Option<u64>,
     hub: Hub,
     /// The last client that was turned away for a reason that reconnecting does not cure.
     refusal: ArcSwapOption<(Instant, String)>,
@@ -45,13 +48,25 @@ pub(crate) struct ZooKeeperPort {
 }
 
 impl ZooKeeperPort {
-    pub(crate) fn new(config: ZooKeeperConfig) -> Arc<Self> {
+    pub(crate) fn new(
+        config: ZooKeeperConfig,
+        tls: Option<Arc<Port>>,
+        quota_bytes: Option<u64>,
+    ) -> Arc<Self> {
         Arc::new(Self {
+            tls: tls.filter(|_| config.tls),
+            quota_bytes,
             config,
             hub: Hub::default(),
             refusal: ArcSwapOption::empty(),
             warnings: Throttle::default(),
         })
+    }
+
+    /// Whether writes that add data are refused. Unlike the key space's alarm, this ends by itself.
+    pub(crate) fn is_full(&self, state: &State) -> bool {
+        self.quota_bytes
+            .is_some_and(|max| state.data_bytes() >= max)
     }
 
     /// How many connections have a session, and how many paths they watch.
@@ -67,12 +82,18 @@ impl ZooKeeperPort {
     }
 
     /// The protocol cannot say why a connection is closed, so the log and `quorate status` do.
-    fn note_end(&self, api: &ApiState, address: SocketAddr, user: &Principal, ended: &Ended) {
+    fn note_end(
+        &self,
+        replica: &ReplicaHandle,
+        address: SocketAddr,
+        user: &Principal,
+        ended: &Ended,
+    ) {
         let why = match ended {
             Ended::Protocol(Closed::Rejected(rejection))
                 if matches!(**rejection, Rejection::Denied { .. }) =>
             {
-                api.note_denied(user, "a connection to the ZooKeeper port");
+                replica.note_denied(user, "a connection to the ZooKeeper port");
                 format!(
                     "its user {user:?} lacks the role `node` for `{TREE_SCOPE}`; see docs/guides/zookeeper.md#access-control"
                 )
@@ -84,7 +105,7 @@ impl ZooKeeperPort {
                     Rejection::TreeIncomplete | Rejection::TreeRestored { .. }
                 ) =>
             {
-                return self.count_refusal(api, address, &ended.to_string());
+                return self.count_refusal(replica, address, &ended.to_string());
             }
             Ended::Protocol(Closed::Malformed(Malformed::TooLarge { .. })) => format!(
                 "{ended}; raise `zookeeper.request_bytes_max`, or check that both sides agree on TLS"
@@ -98,7 +119,7 @@ impl ZooKeeperPort {
             Ended::Protocol(Closed::Unanswered(_) | Closed::MissedEvents)
             | Ended::NoMemory
             | Ended::Lags => {
-                api.metrics.zookeeper_dropped.increment(1);
+                replica.metrics.zookeeper_dropped.increment(1);
                 if self.warnings.allows() {
                     tracing::warn!(%address, error = %ended, "closed a ZooKeeper connection");
                 }
@@ -106,43 +127,41 @@ impl ZooKeeperPort {
             }
             _ => return tracing::debug!(%address, cause = %ended, "a ZooKeeper connection ended"),
         };
-        self.note_refusal(api, address, &why);
+        self.note_refusal(replica, address, &why);
     }
 
-    fn note_refusal(&self, api: &ApiState, address: SocketAddr, why: &str) {
-        self.count_refusal(api, address, why);
+    fn note_refusal(&self, replica: &ReplicaHandle, address: SocketAddr, why: &str) {
+        self.count_refusal(replica, address, why);
         let why = format!("{}: {why}", address.ip());
         self.refusal.store(Some(Arc::new((Instant::now(), why))));
     }
 
-    fn count_refusal(&self, api: &ApiState, address: SocketAddr, why: &str) {
-        api.metrics.zookeeper_refused.increment(1);
+    fn count_refusal(&self, replica: &ReplicaHandle, address: SocketAddr, why: &str) {
+        replica.metrics.zookeeper_refused.increment(1);
         if self.warnings.allows() {
             tracing::warn!(%address, error = why, "turned away a ZooKeeper client");
         }
     }
 }
 
-/// Whether writes that add data are refused. Unlike the key space's alarm, this ends by itself.
-pub(crate) fn is_full(api: &ApiState, state: &State) -> bool {
-    (api.quota_bytes).is_some_and(|max| state.data_bytes() >= max)
-}
-
 /// Serves the port until it is dropped, which closes all connections. Their clients then resume
 /// their sessions at other servers.
 pub(crate) async fn serve_forever(
-    api: Arc<ApiState>,
+    replica: Arc<ReplicaHandle>,
     port: Arc<ZooKeeperPort>,
     listener: TcpListener,
     connections_max: usize,
 ) {
     let mut tasks = JoinSet::new();
     tasks.spawn({
-        let (api, port) = (Arc::clone(&api), Arc::clone(&port));
-        async move { port.hub.dispatch_forever(&api.publisher).await }
+        let (replica, port) = (Arc::clone(&replica), Arc::clone(&port));
+        async move { port.hub.dispatch_forever(&replica.publisher).await }
     });
-    let slots = Slots::new(connections_max, api.metrics.zookeeper_connections.clone());
-    let admission = &api.calls.admission;
+    let slots = Slots::new(
+        connections_max,
+        replica.metrics.zookeeper_connections.clone(),
+    );
+    let admission = &replica.calls.admission;
     for serial in 0..u64::MAX {
         while tasks.try_join_next().is_some() {}
         yield_to_ready().await;
@@ -156,15 +175,21 @@ pub(crate) async fn serve_forever(
             }
         };
         if slots.is_full(!admission.memory.allows(Use::Connection)) {
-            (api.metrics.http_full_at).store(Some(Arc::new(Instant::now())));
-            (api.metrics.zookeeper_dropped).increment(u64::from(slots.evict().await));
+            (replica.metrics.http_full_at).store(Some(Arc::new(Instant::now())));
+            (replica.metrics.zookeeper_dropped).increment(u64::from(slots.evict().await));
         }
         let footprint = admission.footprints.open(address);
         let slot = slots.take(serial, footprint.evicted.clone()).await;
-        let (api, port) = (Arc::clone(&api), Arc::clone(&port));
+        let (replica, port) = (Arc::clone(&replica), Arc::clone(&port));
         tasks.spawn(async move {
             let shares = (slot, Arc::clone(&footprint));
-            let serving = serve(&api, &port, stream, (ConnectionId(serial), address), shares);
+            let serving = serve(
+                &replica,
+                &port,
+                stream,
+                (ConnectionId(serial), address),
+                shares,
+            );
             let evicted = footprint.evicted.clone();
             let served = evicted
                 .run_until_cancelled(footprint.measure(serving))
@@ -177,7 +202,7 @@ pub(crate) async fn serve_forever(
 }
 
 async fn serve(
-    api: &ApiState,
+    replica: &ReplicaHandle,
     port: &ZooKeeperPort,
     stream: TcpStream,
     (id, address): (ConnectionId, SocketAddr),
@@ -186,7 +211,7 @@ async fn serve(
     crate::peer::configure(&stream)?;
     let password = crate::clock::random_bytes()?;
     let accepted = |user: Principal, subject| Accepted {
-        api,
+        replica,
         port,
         slot: &slot,
         footprint: &footprint,
@@ -203,7 +228,7 @@ async fn serve(
             timeout_ms_max: port.config.session_timeout_ms_max,
         },
     };
-    match api.certificates.client.as_ref().filter(|_| port.config.tls) {
+    match &port.tls {
         Some(tls) => {
             let handshake = slot.during_handshake(tls.acceptor().accept(stream));
             let stream = timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await?;
@@ -212,7 +237,7 @@ async fn serve(
                 if error.kind() == io::ErrorKind::InvalidData {
                     let way_out =
                         "check its certificate, or set `zookeeper.tls = false` for plaintext";
-                    port.note_refusal(api, address, &format!("TLS fails: {error}; {way_out}"));
+                    port.note_refusal(replica, address, &format!("TLS fails: {error}; {way_out}"));
                 }
             })?;
             let chain = stream.get_ref().1.peer_certificates();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::metrics::resident_bytes;
 
 /// Version 1 of cgroups writes "no limit" as a number above this.
-pub(super) const UNLIMITED: u64 = 1 << 60;
+pub(crate) const UNLIMITED: u64 = 1 << 60;
 
 /// The names that differ between the two versions of cgroups.
 struct Names {
@@ -42,10 +42,10 @@ impl Limited {
 }
 
 /// This process's cgroup and its ancestors, as far as they have a memory limit.
-pub(super) struct Cgroups(Vec<Limited>);
+pub(crate) struct Cgroups(Vec<Limited>);
 
 impl Cgroups {
-    pub(super) fn find() -> Self {
+    pub(crate) fn find() -> Self {
         let own = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
         Self::below(Path::new("/sys/fs/cgroup"), &own)
     }
@@ -55,7 +55,7 @@ impl Cgroups {
     }
 
     /// The lowest limit, less what other processes hold of it.
-    pub(super) fn limit(&self) -> Option<u64> {
+    pub(crate) fn limit(&self) -> Option<u64> {
         self.limit_for(|| resident_bytes().unwrap_or(0))
     }
 

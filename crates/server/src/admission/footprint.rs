@@ -60,7 +60,7 @@ impl Footprints {
         })
     }
 
-    pub(super) fn update_metric(&self) {
+    pub(crate) fn update_metric(&self) {
         let bytes: usize = self
             .open
             .list()
@@ -82,7 +82,7 @@ impl Footprints {
     }
 
     /// Reads the process's memory use, and closes the connections that hold too much of it.
-    pub(super) fn check_memory(&self) {
+    pub(crate) fn check_memory(&self) {
         self.memory.note(resident_bytes().unwrap_or(0));
         let Some(budget) = self.memory.ledger().connection_budget() else {
             return;

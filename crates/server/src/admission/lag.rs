@@ -34,10 +34,10 @@ struct Deadlines {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Lag(Mutex<Deadlines>);
+pub(crate) struct Lag(Mutex<Deadlines>);
 
 impl Lag {
-    pub(super) fn note_wait(&self, since: Instant, now: Instant) {
+    pub(crate) fn note_wait(&self, since: Instant, now: Instant) {
         let waited = now.saturating_duration_since(since);
         if waited >= WAIT_LONG {
             lock(&self.0).own_lag = Some(now + VALID_FOR);
@@ -45,7 +45,7 @@ impl Lag {
     }
 
     /// At the leader: a flood [outruns](super::trailing) a follower.
-    pub(super) fn note_outrun(&self, now: Instant) {
+    pub(crate) fn note_outrun(&self, now: Instant) {
         lock(&self.0).own_outrun = Some(now + OUTRUN_FOR / 2);
     }
 

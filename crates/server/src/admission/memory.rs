@@ -34,7 +34,7 @@ pub(crate) struct Memory {
     stored_specs: AtomicU64,
     peers: PeerFullness,
     /// Apply lag, which is reported to peers in the same byte as memory use.
-    pub(super) lag: Lag,
+    pub(crate) lag: Lag,
 }
 
 /// The fields of [`Held`].
@@ -122,7 +122,7 @@ impl Memory {
         &self.held.budgets[budget as usize]
     }
 
-    pub(super) fn set_limit(&self, limit: Option<u64>) {
+    pub(crate) fn set_limit(&self, limit: Option<u64>) {
         self.limit.store(limit.unwrap_or(UNLIMITED), Relaxed);
         quorate_wire::set_memory_limit(limit.unwrap_or(*HOST_BYTES) as usize);
     }
@@ -134,16 +134,16 @@ impl Memory {
         (self.baseline).store(resident.saturating_sub(unsent), Relaxed);
     }
 
-    pub(super) fn note_leased_keys(&self, count: usize) {
+    pub(crate) fn note_leased_keys(&self, count: usize) {
         (self.lease_reserve).store(count as u64 * EXPIRY_BYTES, Relaxed);
     }
 
     /// An election writes its group's key twice: when the holder prepares, and when it leads.
-    pub(super) fn note_group_keys(&self, bytes_max: u64) {
+    pub(crate) fn note_group_keys(&self, bytes_max: u64) {
         self.election_reserve.store(2 * bytes_max, Relaxed);
     }
 
-    pub(super) fn note_stored_specs(&self, bytes: u64) {
+    pub(crate) fn note_stored_specs(&self, bytes: u64) {
         self.stored_specs.store(bytes, Relaxed);
     }
 

@@ -92,13 +92,13 @@ impl SlowStreams {
         Body::new(Tracked { all, stream })
     }
 
-    pub(super) fn note_compacted(&self, revision: u64) {
+    pub(crate) fn note_compacted(&self, revision: u64) {
         self.compacted.store(revision, Relaxed);
     }
 
     /// Frees what slow streams hold, which can take long. Their clients get a reset when they read
     /// again. Returns how many there were.
-    pub(super) fn end(&self, now: Instant, are_others_refused: bool) -> usize {
+    pub(crate) fn end(&self, now: Instant, are_others_refused: bool) -> usize {
         let compacted = self.compacted.load(Relaxed);
         let open = self.open.list();
         let take_body = |stream: Arc<Mutex<Stream>>| {

@@ -5,9 +5,9 @@ use quorate_types::heap_bytes;
 use quorate_wire::api::ApiError;
 use serde::Serialize;
 
-use super::{ApiState, Caller, refusal};
+use super::{Caller, NativeApi, refusal};
 
-impl ApiState {
+impl NativeApi {
     /// Checks that an answer with these parts fits, as a copy and encoded.
     pub(super) fn check_answer(
         &self,
@@ -15,8 +15,8 @@ impl ApiState {
         parts: impl Iterator<Item = impl Serialize>,
     ) -> Result<(), ApiError> {
         let bytes: usize = parts.map(|it| heap_bytes(&it)).sum();
-        let checked =
-            (self.calls.admission).check(Use::Answer((1 + caller.context.answer_copies()) * bytes));
+        let checked = (self.replica.calls.admission)
+            .check(Use::Answer((1 + caller.context.answer_copies()) * bytes));
         checked.map_err(refusal::of)
     }
 }

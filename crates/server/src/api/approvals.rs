@@ -1,100 +1,18 @@
 //! Changes that wait for approvals: lists them, decides about them, and makes those of the members.
 
-use std::sync::Arc;
-
-use quorate_consensus::{Configuration, Member, MemberChange, Standing};
 use quorate_coord as coord;
 use quorate_coord::{Command, Reply};
-use quorate_text::{Field, Message};
 use quorate_types::{Action, Principal, WallTime};
 use quorate_wire::api::{self, ApiError};
 
 use super::convert::unexpected;
-use super::{ApiState, Caller, PAGE_BYTES, members};
+use super::{Caller, NativeApi, PAGE_BYTES, members};
 use crate::access::may_view;
 
 /// How long `quorate status` shows a change that was made without its approvals.
 const OVERRIDE_SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Another address can cut a member off, and so can a name that its certificate lacks. Its region
-/// decides the quorums.
-fn action_of_update(old: &Member, new: &Member) -> Action {
-    // A member that etcd's API has added gets its name when it joins.
-    let is_renamed = old.name != new.name && !old.name.is_empty();
-    if old.peer_address != new.peer_address || is_renamed {
-        Action::RemoveMember
-    } else if old.region != new.region {
-        Action::Reshape
-    } else {
-        Action::ChangeMembers
-    }
-}
-
-/// The action whose approvals a change of the members needs.
-fn action_of(change: &MemberChange) -> Action {
-    match change {
-        MemberChange::Remove { .. } | MemberChange::Replace { .. } => Action::RemoveMember,
-        MemberChange::Reshape { .. } | MemberChange::Promote { .. } => Action::Reshape,
-        MemberChange::UpdateIfUnchanged { old, member, .. } => action_of_update(old, member),
-        MemberChange::AddLearner { member, .. } if member.standing == Standing::Promoted => {
-            Action::Reshape
-        }
-        _ => Action::ChangeMembers,
-    }
-}
-
-fn detailed(summary: String, fields: Vec<Field>) -> String {
-    let what = Message::Detailed {
-        summary: Box::new(Message::Verbatim { value: summary }),
-        fields,
-        omitted: 0,
-    };
-    what.render()
-}
-
-/// A change of the members in words, with all its values.
-fn describe(change: &MemberChange, known: &Configuration) -> String {
-    let update = |id, old, new| detailed(format!("update server {id}"), Field::changed(old, new));
-    match change {
-        MemberChange::AddLearner {
-            id,
-            member,
-            is_witness,
-        } => {
-            let kind = if *is_witness { "witness" } else { "server" };
-            let id = id.map(|it| Field::new("id", &it));
-            let fields = id.into_iter().chain(Field::chosen(member)).collect();
-            detailed(format!("add a {kind}"), fields)
-        }
-        MemberChange::Promote { id } => format!("make server {id} a voter"),
-        MemberChange::Remove { id } => format!("remove server {id}"),
-        MemberChange::Replace { old, new } => format!("replace server {old} by server {new}"),
-        MemberChange::Update { id, member } => {
-            update(id, known.members.get(id).unwrap_or(member), member)
-        }
-        MemberChange::UpdateIfUnchanged { id, old, member } => update(id, old, member),
-        MemberChange::Reshape { shape } => format!("change the quorums to {shape:?}"),
-        MemberChange::Drain { id, is_forced } => {
-            let how = if *is_forced { " by force" } else { "" };
-            format!("drain server {id}{how}")
-        }
-        MemberChange::Undrain { id } => format!("undrain server {id}"),
-        MemberChange::Prefer { regions } => format!("prefer a leader in the regions {regions:?}"),
-    }
-}
-
-impl ApiState {
-    /// The command that asks whether a change of the members needs approvals. If it does, the
-    /// command is refused, and the change waits.
-    pub(crate) fn ask_for_members(&self, change: &MemberChange) -> Command {
-        let known = Arc::clone(&self.membership.borrow());
-        Command::AskForMembers {
-            action: action_of(change),
-            what: describe(change, &known.configuration),
-            change: serde_json::to_string(change).expect("a change of the members has a JSON form"),
-        }
-    }
-
+impl NativeApi {
     /// Makes a change of the members that has its approvals.
     async fn make_asked(&self, asked: &str) -> Result<(), ApiError> {
         // A server of another release may have asked for it.
@@ -140,7 +58,7 @@ pub(super) fn recent_overrides(
         .collect()
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn list_changes(
         &self,
         caller: &Caller,
@@ -206,7 +124,7 @@ impl ApiState {
                 api::Decision::Override { reason } => coord::Decision::Override { reason },
             },
         };
-        let before = self.latest(&caller.context).await?.state.revision();
+        let before = self.replica.latest(&caller.context).await?.state.revision();
         let (revision, missing, change) =
             match self.change(caller, request.mutation, command).await? {
                 Reply::Done { revision } => (revision, 0, None),
@@ -233,7 +151,7 @@ impl ApiState {
                     "change {} of the members: {}",
                     request.number, error.message
                 );
-                self.note_refused(&caller.principal, &call);
+                self.replica.note_refused(&caller.principal, &call);
                 error.message = format!(
                     "the change was approved, and then refused; ask for it again: {}",
                     error.message
@@ -242,12 +160,6 @@ impl ApiState {
             })?;
         }
         Ok(api::Decided { revision, missing })
-    }
-
-    /// Whether a change of members goes through the state first, for approvals or the audit log.
-    pub(crate) fn asks_for_members(&self) -> bool {
-        let state = &self.publisher.version().state;
-        state.access().is_guarded() || state.record().is_recorded()
     }
 
     /// Changes the membership, unless that needs approvals.
@@ -259,10 +171,10 @@ impl ApiState {
         self.await_leader(caller).await?;
         self.allow_now(caller, Action::ChangeMembers).await?;
         let change = self.change_of(request.change)?;
-        if !request.dry_run && self.asks_for_members() {
+        if !request.dry_run && self.member_changes.must_ask() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
-            let asking = self.ask_for_members(&change);
+            let asking = self.member_changes.ask(&change);
             self.propose_unkeyed(caller, asking).await?;
         }
         let made = self.make_members(change, request.dry_run).await;
@@ -270,24 +182,9 @@ impl ApiState {
             && !error.kind.may_be_applied()
         {
             let call = format!("the change of the members: {}", error.message);
-            self.note_refused(&caller.principal, &call);
+            self.replica.note_refused(&caller.principal, &call);
         }
         let configuration = made?;
         Ok(members::membership(&configuration))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_new_name_counts_as_a_removal_unless_it_is_the_first() {
-        let named = |name: &str| Member {
-            name: name.into(),
-            ..Member::default()
-        };
-        let actions = ["s1", ""].map(|old| action_of_update(&named(old), &named("s2")));
-        assert_eq!(actions, [Action::RemoveMember, Action::ChangeMembers]);
     }
 }

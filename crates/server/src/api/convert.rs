@@ -1,8 +1,9 @@
 //! Converts the state machine's types into those of the API.
 
 use quorate_coord as coord;
-use quorate_types::{Cause, FencingToken, GroupKey, Phase, ProposedConfiguration, TenureNumber};
 use quorate_wire::api;
+
+use crate::publish::deltas::group_state;
 
 pub(super) fn node_in(
     spec: api::NodeSpec,
@@ -24,67 +25,6 @@ pub(super) fn node_in(
         max_preparing,
         contract_min,
         contract_max,
-    }
-}
-
-pub(crate) fn group_state(group: &coord::Group) -> api::GroupState {
-    let tenure = group.tenure.as_ref();
-    let ended = || group.history.last().map(|past| past.cause);
-    api::GroupState {
-        name: group.key.name.clone(),
-        incarnation: group.key.created,
-        phase: group.phase,
-        tenure: group.number_last,
-        token: group.token_last,
-        node: tenure.and_then(|tenure| tenure.node.clone()),
-        session: tenure.and_then(|tenure| tenure.holder),
-        configuration: tenure
-            .map(|tenure| (*tenure.configuration).clone())
-            .unwrap_or_default(),
-        vacancy: if group.phase == Phase::Vacant {
-            ended()
-        } else {
-            None
-        },
-    }
-}
-
-/// The state of a group after a transition.
-pub(super) fn group_state_after(
-    to: Phase,
-    why: Cause,
-    tenure: &coord::TenureOf,
-) -> api::GroupState {
-    let vacant = to == Phase::Vacant;
-    api::GroupState {
-        name: tenure.key.group.clone(),
-        incarnation: tenure.key.incarnation,
-        phase: to,
-        tenure: tenure.key.number,
-        token: tenure.token,
-        node: tenure.node.clone().filter(|_| !vacant),
-        session: tenure.holder.filter(|_| !vacant),
-        configuration: if vacant {
-            ProposedConfiguration::default()
-        } else {
-            (*tenure.configuration).clone()
-        },
-        vacancy: vacant.then_some(why),
-    }
-}
-
-/// The state of a new group.
-pub(super) fn group_state_new(group: &GroupKey) -> api::GroupState {
-    api::GroupState {
-        name: group.name.clone(),
-        incarnation: group.created,
-        phase: Phase::Vacant,
-        tenure: TenureNumber::ZERO,
-        token: FencingToken::ZERO,
-        node: None,
-        session: None,
-        configuration: ProposedConfiguration::default(),
-        vacancy: None,
     }
 }
 

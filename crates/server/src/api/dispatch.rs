@@ -1,4 +1,4 @@
-//! Implements [`Api`]: each unary RPC calls the method of `ApiState` that has its name.
+//! Implements [`Api`]: each unary RPC calls the method of `NativeApi` that has its name.
 
 use std::convert::identity;
 use std::sync::Arc;

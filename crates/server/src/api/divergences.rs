@@ -4,7 +4,7 @@ use quorate_coord::State;
 use quorate_types::{Divergence, TailState};
 use quorate_wire::api::{ApiError, DivergenceList, ListDivergences};
 
-use super::{ApiState, Caller};
+use super::{Caller, NativeApi};
 use crate::access::may_view;
 
 /// How many divergences are open, and how many of those are not saved.
@@ -18,7 +18,7 @@ pub(crate) fn count(state: &State) -> (u32, u32) {
     })
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn list_divergences(
         &self,
         caller: &Caller,

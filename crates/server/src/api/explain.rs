@@ -6,7 +6,6 @@ use quorate_types::{
 };
 use quorate_wire::api;
 
-use super::convert;
 use crate::history::History;
 use crate::publish::Version;
 
@@ -134,7 +133,7 @@ pub(super) fn explain(
     let reports = tenure.map_or(&[][..], |tenure| &tenure.reports);
     Some(api::Explanation {
         revision: state.revision(),
-        state: convert::group_state(group),
+        state: crate::publish::deltas::group_state(group),
         reason: match &block {
             Some(block) => format!("{}: {}", reason(state, group, &found), poll_block(block)),
             None => reason(state, group, &found),

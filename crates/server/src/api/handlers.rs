@@ -4,7 +4,7 @@ use quorate_coord::{DivergenceCommand, OverloadCommand};
 
 use super::*;
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn create_groups(
         &self,
         caller: &Caller,
@@ -175,12 +175,7 @@ impl ApiState {
         caller: &Caller,
     ) -> Result<Vec<api::Warning>, ApiError> {
         let status = self.replica_status().await?;
-        Ok(warnings::of(
-            self,
-            &status,
-            &self.publisher.version(),
-            caller,
-        ))
+        Ok(warnings::of(self, &status, &self.replica.version(), caller))
     }
 
     pub(super) async fn get_history(
@@ -188,11 +183,11 @@ impl ApiState {
         caller: &Caller,
         request: api::GetHistory,
     ) -> Result<api::HistoryDocument, ApiError> {
-        self.contact.caught_up().await?;
+        self.replica.contact.caught_up().await?;
         let _permit = self.admit_list(caller).await?;
         // It may visit a million groups, so other tasks of this thread move to another one.
         let report = tokio::task::block_in_place(|| {
-            self.history_report(&caller.principal, request.since_ms)
+            self.history.report(&caller.principal, request.since_ms)
         })?;
         Ok(api::HistoryDocument::new(
             serde_json::to_string(&report).expect("it has a JSON form"),
@@ -206,7 +201,7 @@ impl ApiState {
     ) -> Result<(), ApiError> {
         self.await_leader(caller).await?;
         self.allow_now(caller, Action::TransferLeader).await?;
-        let known = Arc::clone(&self.membership.borrow());
+        let known = Arc::clone(&self.replica.membership.borrow());
         let members: BTreeSet<_> = known.members().keys().copied().collect();
         if let Some(to) = request.to
             && !members.contains(&to)
@@ -216,9 +211,11 @@ impl ApiState {
                 format!("server {to} is not a member; the members are {members:?}"),
             ));
         }
-        self.record_transfer(&caller.context, caller.principal.clone(), request.to)
+        self.replica
+            .record_transfer(&caller.context, caller.principal.clone(), request.to)
             .await;
         match self
+            .replica
             .calls
             .ask(Request::TransferLeader { to: request.to })
             .await
@@ -233,7 +230,7 @@ impl ApiState {
     }
 
     pub(super) async fn contract(&self, _caller: &Caller) -> Result<api::Contract, ApiError> {
-        Ok(explain::contract(&self.publisher.version().state))
+        Ok(explain::contract(&self.replica.version().state))
     }
 
     pub(super) async fn change_access(

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use self::cache::Cache;
-use super::{ApiState, Caller};
+use super::{Caller, NativeApi};
 use crate::context::CallContext;
 use crate::publish::Version;
 
@@ -64,7 +64,7 @@ struct Parameters {
 
 /// One request, with the version that answers it.
 struct Ask {
-    api: Arc<ApiState>,
+    api: Arc<NativeApi>,
     caller: Caller,
     version: Arc<Version>,
     query: Parameters,
@@ -165,7 +165,8 @@ impl Ask {
             "tree" => self.tree(),
             "history" => Ok(json!(
                 self.api
-                    .history_report(&self.caller.principal, self.query.since_ms)?
+                    .history
+                    .report(&self.caller.principal, self.query.since_ms)?
             )),
             _ => Err(ApiError::invalid(format!(
                 "there is no route {route:?}; see docs/reference/http-api.md"
@@ -174,22 +175,22 @@ impl Ask {
     }
 }
 
-pub(crate) fn routes(api: &Arc<ApiState>) -> Router {
+pub(crate) fn routes(api: &Arc<NativeApi>) -> Router {
     Router::new()
         .route("/api/v1/{route}", get(serve))
         .with_state((Arc::clone(api), Arc::default()))
 }
 
 async fn answer(
-    api: Arc<ApiState>,
+    api: Arc<NativeApi>,
     cache: &Arc<Cache>,
     context: &CallContext,
     principal: Principal,
     uri: Uri,
 ) -> Result<String, ApiError> {
-    crate::witness::refusal(&api).map_or(Ok(()), Err)?;
+    crate::witness::refusal(&api.replica).map_or(Ok(()), Err)?;
     // Until then its rights are those of its snapshot, which may be from before access control.
-    api.contact.caught_up().await?;
+    api.replica.contact.caught_up().await?;
     let Query::<Parameters>(query) =
         Query::try_from_uri(&uri).map_err(|it| ApiError::invalid(it.body_text()))?;
     if query.limit.is_some_and(|it| !(1..=LIMIT_MAX).contains(&it)) {
@@ -197,11 +198,12 @@ async fn answer(
             "`limit` must be 1 to {LIMIT_MAX}; follow `next` for more"
         )));
     }
-    let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, api.latest(context)).await;
+    let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, api.replica.latest(context)).await;
     let is_stale = !confirmed.is_ok_and(|it| it.is_ok());
     let rights = {
-        let state = &api.publisher.version().state;
-        api.calls
+        let state = &api.replica.version().state;
+        api.replica
+            .calls
             .admission
             .check_rate(&context.origin, state, principal.as_str())
             .map_err(super::refusal::of)?;
@@ -217,7 +219,7 @@ async fn answer(
         };
         let (ask, began) = (
             Ask {
-                version: api.publisher.version(),
+                version: api.replica.version(),
                 api,
                 caller,
                 query,
@@ -228,19 +230,23 @@ async fn answer(
             .answer(uri.path().trim_start_matches("/api/v1/"))
             .await?;
         answer["meta"] = json!({
-            "server": ask.api.name,
+            "server": ask.api.replica.name,
             "user": ask.caller.principal,
             "revision": ask.version.state.revision(),
             "is_stale": is_stale,
         });
-        ask.api.metrics.console_seconds.record(began.elapsed());
+        ask.api
+            .replica
+            .metrics
+            .console_seconds
+            .record(began.elapsed());
         Ok(answer)
     };
     cache.answer(key, compute).await
 }
 
 async fn serve(
-    State((api, cache)): State<(Arc<ApiState>, Arc<Cache>)>,
+    State((api, cache)): State<(Arc<NativeApi>, Arc<Cache>)>,
     Extension(principal): Extension<Principal>,
     Extension(context): Extension<CallContext>,
     uri: Uri,

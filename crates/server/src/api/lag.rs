@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorate_types::{Action, GroupName};
 use quorate_wire::api::{ApiError, Done, ReplicaLag, ReportLag};
 
-use super::{ApiState, Caller, no_group};
+use super::{Caller, NativeApi, no_group};
 
 const KEPT: Duration = Duration::from_secs(15);
 const REPLICAS_MAX: usize = 32;
@@ -31,13 +31,13 @@ impl Lags {
     }
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn report_lag(
         &self,
         caller: &Caller,
         report: ReportLag,
     ) -> Result<Done, ApiError> {
-        let state = &self.publisher.version().state;
+        let state = &self.replica.version().state;
         crate::access::allow(
             state,
             &caller.principal,

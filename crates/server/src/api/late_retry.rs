@@ -5,7 +5,7 @@ use quorate_coord::{DEDUP_KEPT_MS_MIN, DEDUP_WINDOW_MS, Outcome, State};
 use quorate_types::RequestId;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 
-use super::ApiState;
+use super::NativeApi;
 use crate::admission::Origin;
 use crate::context::CallContext;
 
@@ -26,7 +26,7 @@ fn may_be_forgotten(state: &State, origin: Origin) -> bool {
     (state.sessions()).may_have_forgotten_request(state.now(), stated_ms.max(delayed_ms))
 }
 
-impl ApiState {
+impl NativeApi {
     /// Returns the outcome of an earlier attempt, or `None` if the call may be proposed.
     pub(super) async fn recall_late_retry(
         &self,
@@ -36,11 +36,11 @@ impl ApiState {
         // This server's state may be outdated. But then the leader refuses the forwarded call, if it
         // has evicted ids that this server has not seen.
         if stated_age_ms(context.origin) < DEDUP_KEPT_MS_MIN
-            && !may_be_forgotten(&self.publisher.version().state, context.origin)
+            && !may_be_forgotten(&self.replica.version().state, context.origin)
         {
             return Ok(None);
         }
-        let state = &self.latest(context).await?.state;
+        let state = &self.replica.latest(context).await?.state;
         match state.sessions().request_outcome(id) {
             None if may_be_forgotten(state, context.origin) => Err(ApiError::new(
                 ApiErrorKind::UnknownOutcome,

@@ -7,34 +7,21 @@ use quorate_replica::{MembersRefused, RefusedBecause, Request, Response};
 use quorate_types::NAME_BYTES_MAX;
 use quorate_wire::api::{self, ApiError, ApiErrorKind, QuorumShape};
 
-use super::{ApiState, refusal};
+use super::{NativeApi, refusal};
 use crate::config::{CLIENT_PORT, ConfigError, PEER_PORT, address_of_member, check_name};
 
-impl ApiState {
-    /// Refuses a change that would cut a member off, or lose the audit log.
-    pub(crate) async fn check_members(&self, change: &MemberChange) -> Result<(), String> {
-        let seen = self.introduction.certificates.lock().map(|it| it.clone());
-        let mut certificates = seen.expect("no holder of this lock panics");
-        certificates.extend((self.certificates.peer.iter()).map(|it| (self.own, it.names())));
-        let cut_off = self.membership.borrow().cut_off_by(change, &certificates);
-        if let Some(id) = cut_off {
-            return Err(format!(
-                "the certificate of member {id} would then name only other members, and be refused: choose another name, or give it another certificate first"
-            ));
-        }
-        Ok(self.check_audit_copy(change).await?)
-    }
-
+impl NativeApi {
     /// Changes the membership through the leader.
     pub(super) async fn make_members(
         &self,
         change: MemberChange,
         dry_run: bool,
     ) -> Result<Arc<Configuration>, ApiError> {
-        let checked = self.check_members(&change).await;
+        let checked = self.member_changes.check(&change).await;
         checked.map_err(|why| ApiError::new(ApiErrorKind::MembershipRefused, why))?;
         let change = Box::new(change);
         match self
+            .replica
             .calls
             .ask(Request::ChangeMembers { change, dry_run })
             .await
@@ -60,7 +47,7 @@ impl ApiState {
             api::MemberChange::Remove { id } => MemberChange::Remove { id },
             api::MemberChange::Replace { old, new } => MemberChange::Replace { old, new },
             api::MemberChange::Update { id, update } => {
-                let known = Arc::clone(&self.membership.borrow());
+                let known = Arc::clone(&self.replica.membership.borrow());
                 let old = known.members().get(&id).cloned().ok_or_else(|| {
                     ApiError::new(
                         ApiErrorKind::MembershipRefused,
@@ -182,7 +169,7 @@ fn member_of(member: api::NewMember) -> Result<Member, ApiError> {
 }
 
 /// The shape of the quorums; during a change, of the next ones.
-pub(crate) fn shape_of(configuration: &Configuration) -> QuorumShape {
+pub(super) fn shape_of(configuration: &Configuration) -> QuorumShape {
     match configuration.incoming.shape {
         Shape::Majority => QuorumShape::Majority,
         Shape::Flexible { election, commit } => QuorumShape::Flexible { election, commit },

@@ -22,12 +22,12 @@ use tokio::time::{Instant, sleep_until};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{ApiState, Caller, convert, overdue, refusal};
+use super::{Caller, NativeApi, convert, overdue, refusal};
 use crate::access::StandingRight;
-use crate::contact::lagging;
 use crate::context::CallContext;
 use crate::etcd::line::waits_in_vain;
 use crate::publish::Batch;
+use crate::replica::contact::lagging;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
 /// bounded, too.
@@ -49,19 +49,19 @@ struct End;
 
 /// Starts the stream.
 pub(super) fn start(
-    api: Arc<ApiState>,
+    api: Arc<NativeApi>,
     caller: Caller,
     up: ApiStream<NodeUp>,
 ) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
     let context = caller.context.clone();
     tokio::spawn(context.charge(async move {
-        api.metrics.node_streams.increment(1.0);
+        api.replica.metrics.node_streams.increment(1.0);
         tokio::select! {
             End = run(&api, caller, up, &down) => {}
             () = down.closed() => {}
         }
-        api.metrics.node_streams.decrement(1.0);
+        api.replica.metrics.node_streams.decrement(1.0);
     }));
     Box::pin(ReceiverStream::new(receiver))
 }
@@ -72,7 +72,7 @@ async fn send(down: &Down, message: NodeDown) -> Result<(), End> {
         .map_err(|_| End)
 }
 
-async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &Down) -> End {
+async fn run(api: &NativeApi, caller: Caller, mut up: ApiStream<NodeUp>, down: &Down) -> End {
     let first = match tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, up.next()).await {
         Ok(Some(Ok(first))) => first,
         Ok(Some(Err(error))) => return refuse(down, error).await,
@@ -101,7 +101,7 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
         }
         Err(error) => {
             if error.kind == ApiErrorKind::PermissionDenied {
-                api.note_denied(&caller.principal, &error.message);
+                api.replica.note_denied(&caller.principal, &error.message);
             }
             refuse(down, error).await
         }
@@ -109,7 +109,7 @@ async fn run(api: &ApiState, caller: Caller, mut up: ApiStream<NodeUp>, down: &D
 }
 
 async fn open_or_resume(
-    api: &ApiState,
+    api: &NativeApi,
     caller: &Caller,
     first: NodeUp,
 ) -> Result<Opened, ApiError> {
@@ -173,7 +173,7 @@ const DOUBT_TIME: Duration = Duration::from_secs(1);
 type Opened = Option<(SessionKey, ContractVersion)>;
 
 async fn open(
-    api: &ApiState,
+    api: &NativeApi,
     caller: &Caller,
     request_id: RequestId,
     contract: ContractVersion,
@@ -187,7 +187,7 @@ async fn open(
             // Start the stream from a version with the session. The session is open in any case, so
             // if this server lags, the outcome is unknown: the node opens again elsewhere with the
             // same id.
-            match api.reach(index, Revision::ZERO).await {
+            match api.replica.reach(index, Revision::ZERO).await {
                 Ok(_) => Ok(Some((session, contract))),
                 Err(_) => Err(ApiError::unknown_outcome(
                     "this server did not catch up with the opened session in time",
@@ -202,34 +202,37 @@ async fn open(
 /// Finds the session to resume, if necessary after catching up with everything committed. `None`:
 /// it has ended.
 async fn resume(
-    api: &ApiState,
+    api: &NativeApi,
     caller: &Caller,
     session: SessionKey,
 ) -> Result<Option<SessionKey>, ApiError> {
-    if api
-        .overdue
-        .blocks(&api.publisher.version().state, session.id)
-    {
+    if api.overdue.blocks(&api.replica.version().state, session.id) {
         return Err(lagging());
     }
     // A node that was accepted by a cut-off server would wait there for a third of its TTL.
     api.await_leader(caller).await?;
-    if api.role.borrow().leader != Some(api.own) && api.contact.check_lag(DOUBT_TIME).is_err() {
+    if api.replica.role.borrow().leader != Some(api.replica.own)
+        && api.replica.contact.check_lag(DOUBT_TIME).is_err()
+    {
         // It may hear the leader without reaching it. Give the node time to find a better server.
-        drop(tokio::time::timeout(DOUBT_TIME, api.read_index(&caller.context)).await);
+        drop(tokio::time::timeout(DOUBT_TIME, api.replica.read_index(&caller.context)).await);
     }
-    let mut version = api.publisher.version();
+    let mut version = api.replica.version();
     if version
         .state
         .session(session.id)
         .is_none_or(|found| found.key != session)
     {
-        let index = api.read_index(&caller.context).await?;
+        let index = api.replica.read_index(&caller.context).await?;
         let late = |_| {
             ApiError::new(ApiErrorKind::Behind, "this server did not catch up in time")
                 .retry_after_ms(100)
         };
-        version = api.reach(index, Revision::ZERO).await.map_err(late)?;
+        version = api
+            .replica
+            .reach(index, Revision::ZERO)
+            .await
+            .map_err(late)?;
     }
     if version.state.lease_or_node_session(session.id).is_none() {
         return Ok(None);
@@ -292,7 +295,7 @@ enum Answer {
 /// An open stream. It reads from the node even while messages to the node wait for room, so that a
 /// node with a hundred thousand new directives is still kept alive.
 struct NodeStream<'a> {
-    api: &'a ApiState,
+    api: &'a NativeApi,
     caller: &'a Caller,
     down: &'a Down,
     contract: ContractVersion,
@@ -314,7 +317,7 @@ struct NodeStream<'a> {
 
 impl<'a> NodeStream<'a> {
     fn new(
-        api: &'a ApiState,
+        api: &'a NativeApi,
         caller: &'a Caller,
         down: &'a Down,
         session: SessionKey,
@@ -378,7 +381,7 @@ impl<'a> NodeStream<'a> {
                     }
                     next = batches.next(), if self.batch.is_none() => {
                         let Some(batch) = next else { break };
-                        let version = self.api.publisher.version();
+                        let version = self.api.replica.version();
                         if let Err(denied) = right.check(&version.state) {
                             return Err(self.deny(&version.state, denied, true).await);
                         }
@@ -387,13 +390,13 @@ impl<'a> NodeStream<'a> {
                 }
             }
             self.batch = None;
-            self.api.metrics.watch_resyncs.increment(1);
+            self.api.replica.metrics.watch_resyncs.increment(1);
         }
     }
 
     fn lacks(&self, seq: DirectiveSeq) -> bool {
         overdue::lacks(
-            &self.api.publisher.version().state,
+            &self.api.replica.version().state,
             self.cursor.session().id,
             seq,
         )
@@ -402,7 +405,8 @@ impl<'a> NodeStream<'a> {
     /// Sets a deadline for the leader's last directive to this session, if it is missing here.
     fn expect_directive(&mut self, seq: DirectiveSeq, ttl_ms: u64) {
         if self.expected.is_none() && self.lacks(seq) {
-            let patience = Duration::from_millis(ttl_ms / 6).max(self.api.contact.lease_patience());
+            let patience =
+                Duration::from_millis(ttl_ms / 6).max(self.api.replica.contact.lease_patience());
             self.expected = Some((seq, Instant::now() + patience));
         }
     }
@@ -447,7 +451,7 @@ impl<'a> NodeStream<'a> {
             .kept_at
             .map(|it| it.elapsed())
             .filter(|it| *it > SILENCE_MIN);
-        match (self.api.publisher.version().state.session(id), silence) {
+        match (self.api.replica.version().state.session(id), silence) {
             (Some(_), None) => return history.note_closed(id),
             (Some(session), Some(silence)) => {
                 history.note_keep_alive(id, session.ttl_ms, silence, || session.node.clone());
@@ -480,7 +484,7 @@ impl<'a> NodeStream<'a> {
                 ttl_ms: session.ttl_ms,
                 ttl_ms_min_safe: self.api.ttl_ms_min_safe,
                 contract: self.contract,
-                cluster: self.api.cluster,
+                cluster: self.api.replica.cluster,
             };
             self.ready.push_back(SessionDown::Opened(
                 opened,
@@ -542,7 +546,7 @@ impl<'a> NodeStream<'a> {
     async fn adopt_if_ownerless(&mut self) -> Result<(), End> {
         let session = self.cursor.session();
         let is_due = {
-            let (state, user) = (&self.api.publisher.version().state, &self.caller.principal);
+            let (state, user) = (&self.api.replica.version().state, &self.caller.principal);
             state.nodes().is_ownerless(session)
                 && *user != crate::tls::anonymous()
                 && state.roles().allow(user, Action::Contend, None).is_ok()
@@ -565,7 +569,7 @@ impl<'a> NodeStream<'a> {
                 healthy,
                 clock_ms: _,
             } => {
-                if waits_in_vain(self.api, session.id) {
+                if waits_in_vain(&self.api.replica, session.id) {
                     return Err(refuse(self.down, lagging()).await);
                 }
                 // An unhealthy process is not kept alive, as otherwise happened in tikv/pd#11106.
@@ -591,7 +595,7 @@ impl<'a> NodeStream<'a> {
                 tenure,
                 reason,
             } => {
-                let state = &self.api.publisher.version().state;
+                let state = &self.api.replica.version().state;
                 (self.api.history).note_fault_report(state, session.id, &tenure, &reason);
                 let command = Command::ReportFaulty {
                     session,
@@ -622,7 +626,7 @@ impl<'a> NodeStream<'a> {
             seq,
         };
         // Sending fails if the stream has ended.
-        self.api.calls.submit(
+        self.api.replica.calls.submit(
             request,
             Box::new(move |response| drop(answers.send(Answer::KeepAlive(response)))),
         );
@@ -651,14 +655,8 @@ impl<'a> NodeStream<'a> {
                 seq,
             },
         };
-        let request = self.api.proposal(
-            self.caller.principal.clone(),
-            self.caller.trace,
-            key,
-            self.contract,
-            command,
-        );
-        let (calls, answers) = (self.api.calls.clone(), self.answers.clone());
+        let request = self.api.proposal(self.caller, key, self.contract, command);
+        let (calls, answers) = (self.api.replica.calls.clone(), self.answers.clone());
         let context = CallContext::detached(self.caller.context.origin);
         let mut calling = Box::pin(async move {
             let response = calls.call(&context, request).await;
@@ -683,7 +681,7 @@ impl<'a> NodeStream<'a> {
                     && let Some(before) = self.kept_at.replace(std::time::Instant::now())
                 {
                     let (id, api) = (self.cursor.session().id, &self.api);
-                    let node = || api.publisher.version().state.session(id)?.node.clone();
+                    let node = || api.replica.version().state.session(id)?.node.clone();
                     api.history
                         .note_keep_alive(id, ttl_ms, before.elapsed(), node);
                 }
@@ -717,7 +715,9 @@ impl<'a> NodeStream<'a> {
                         if closes && (outcome.is_ok() || is_unknown_session(&outcome)) {
                             return Err(self.gone().await);
                         }
-                        self.api.note_denied_items(&self.caller.principal, &outcome);
+                        self.api
+                            .replica
+                            .note_denied_items(&self.caller.principal, &outcome);
                         NodeDown::RequestDone {
                             request_seq: seq,
                             outcome: convert::request_done(outcome),
@@ -738,11 +738,11 @@ impl<'a> NodeStream<'a> {
 }
 
 /// Names the shard in a poll of a replica set.
-fn with_shard_id(api: &ApiState, message: SessionDown) -> SessionDown {
+fn with_shard_id(api: &NativeApi, message: SessionDown) -> SessionDown {
     if let SessionDown::Plain(poll @ NodeDown::Directive(directive)) = &message
         && matches!(directive.kind, DirectiveKind::Poll { .. })
         && let Some(shard) =
-            (api.publisher.version().state.shard_reader()).shard_id(&directive.tenure)
+            (api.replica.version().state.shard_reader()).shard_id(&directive.tenure)
     {
         return SessionDown::ShardPoll(poll.clone(), shard);
     }

@@ -10,11 +10,12 @@ use quorate_wire::api::{
     EndStep, ExcludeNode, ForgetAgent, Freshness, ListNodePrefixes, ListOperations, ListSetAgents,
     Mutation, NodePrefixes, OfferAgent, OperationDetail, OperationDetails, OperationStarted,
     OperationStatus, OperationView, ReportStep, SetAgents, StartOperation, StartPacedOperation,
-    SteerOperation, StepDetail, StepStatus, StepView, TakeSteps,
+    SteerOperation, StepDetail, StepView, TakeSteps,
 };
 
-use super::{ApiState, Caller, refusal, unexpected};
+use super::{Caller, NativeApi, refusal, unexpected};
 use crate::access;
+use crate::operation_watch::step_status;
 use crate::publish::Version;
 
 fn status(operation: &Operation) -> OperationStatus {
@@ -26,19 +27,6 @@ fn status(operation: &Operation) -> OperationStatus {
         it if it.paused.is_some() => OperationStatus::Paused,
         it if it.undoes => OperationStatus::Undoing,
         _ => OperationStatus::Running,
-    }
-}
-
-pub(crate) fn step_status(phase: StepPhase) -> StepStatus {
-    match phase {
-        StepPhase::Waiting => StepStatus::Waiting,
-        StepPhase::Clearing => StepStatus::Clearing,
-        StepPhase::Ordered { .. } => StepStatus::Running,
-        StepPhase::Returning => StepStatus::Returning,
-        StepPhase::Done => StepStatus::Done,
-        StepPhase::Failed => StepStatus::Failed,
-        StepPhase::Undone => StepStatus::Undone,
-        StepPhase::Skipped => StepStatus::Skipped,
     }
 }
 
@@ -154,7 +142,7 @@ fn visible<'a>(
     })
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn start_operation(
         &self,
         caller: &Caller,
@@ -310,7 +298,7 @@ impl ApiState {
             let mut agents = version.state.agents().present();
             agents.any(|(_, agent)| agent.session == session.id)
         };
-        if !has_offered(&version) && !has_offered(&*self.latest(&caller.context).await?) {
+        if !has_offered(&version) && !has_offered(&*self.replica.latest(&caller.context).await?) {
             let why = "the servers know no offer of this session, as after a restore";
             return Err(ApiError::new(ApiErrorKind::UnknownSession, why));
         }
@@ -371,7 +359,7 @@ impl ApiState {
         // An agent relies on "no news" too, so a server that lags or is cut off must not say it.
         let is_current = async {
             self.await_leader(caller).await?;
-            self.latest(&caller.context).await
+            self.replica.latest(&caller.context).await
         };
         let news = self.after(caller, session, request.known, |state| {
             state.operations().ordered_at()

@@ -1,11 +1,10 @@
 //! The cluster's mode and the rate limits.
 
-use quorate_coord::{Command, Overload, OverloadCommand};
+use quorate_coord::Overload;
 use quorate_types::Action;
 use quorate_wire::api::{ApiError, GetOverload, OverloadView};
 
-use super::{ApiState, Caller};
-use crate::context::CallContext;
+use super::{Caller, NativeApi};
 
 /// Why the mode is what it is: a pin first, then each overloaded server.
 pub(super) fn reasons(overload: &Overload) -> Vec<String> {
@@ -15,14 +14,17 @@ pub(super) fn reasons(overload: &Overload) -> Vec<String> {
     pin.chain(reports).collect()
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn get_overload(
         &self,
         caller: &Caller,
         request: GetOverload,
     ) -> Result<OverloadView, ApiError> {
         // No rate limit applies: this is how a limited user finds out why it is refused.
-        let version = self.version_at(&caller.context, request.freshness).await?;
+        let version = self
+            .replica
+            .version_at(&caller.context, request.freshness)
+            .await?;
         crate::access::allow(&version.state, &caller.principal, Action::View, None)?;
         let overload = version.state.overload();
         Ok(OverloadView::new(
@@ -31,12 +33,5 @@ impl ApiState {
             reasons(overload),
             overload.rate_limits.clone(),
         ))
-    }
-
-    /// Proposes this server's own word about load, and waits until it sees the effect. The caller
-    /// tries again if there is none.
-    pub(crate) async fn report_load(&self, command: OverloadCommand) {
-        self.propose_own(&CallContext::NONE, Command::Overload(command))
-            .await;
     }
 }

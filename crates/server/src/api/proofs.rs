@@ -8,7 +8,7 @@ use quorate_types::{Action, GroupName, SessionKey};
 use quorate_wire::api::{self, ApiError, ApiErrorKind, ProveTenure, SignedProof};
 use quorate_wire::{ProofKeys, TenureProof, issuer};
 
-use super::{ApiState, Caller, no_group, refusal};
+use super::{Caller, NativeApi, no_group, refusal};
 use crate::{access, clock};
 
 /// What a proof says of the state: the holder's session, and all but the times.
@@ -47,11 +47,11 @@ fn proven(
     Ok((session, proof))
 }
 
-impl ApiState {
+impl NativeApi {
     /// The keys that verify this cluster's proofs, by a version of the state.
     pub(crate) fn proof_keys(&self, state: &coord::State) -> ProofKeys {
         ProofKeys {
-            issuer: issuer(self.cluster),
+            issuer: issuer(self.replica.cluster),
             keys: state.members().keys().clone(),
         }
     }
@@ -61,13 +61,13 @@ impl ApiState {
         caller: &Caller,
         request: ProveTenure,
     ) -> Result<SignedProof, ApiError> {
-        let version = self.latest(&caller.context).await?;
+        let version = self.replica.latest(&caller.context).await?;
         let state = &version.state;
         self.check_key(state)?;
         // Even the reason for a refusal would tell who leads another team's group.
         let group = Some(request.group.as_str());
         access::allow(state, &caller.principal, Action::View, group)?;
-        let (session, mut proof) = proven(state, &request, issuer(self.cluster))?;
+        let (session, mut proof) = proven(state, &request, issuer(self.replica.cluster))?;
         let is_stranger = state.nodes().is_ownerless(session)
             && state
                 .roles()
@@ -98,12 +98,12 @@ impl ApiState {
             );
             return Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(200));
         }
-        Ok(SignedProof(proof.sign(self.own, &self.key)))
+        Ok(SignedProof(proof.sign(self.replica.own, &self.key)))
     }
 
     /// Others could not verify what this server signs before the state has its key.
     pub(super) fn check_key(&self, state: &coord::State) -> Result<(), ApiError> {
-        if state.members().keys().get(&self.own) == Some(&self.key.public()) {
+        if state.members().keys().get(&self.replica.own) == Some(&self.key.public()) {
             return Ok(());
         }
         let message = "this server has just started, and the others do not know its key yet";
@@ -116,7 +116,12 @@ impl ApiState {
         session: SessionKey,
         group: &GroupName,
     ) -> Result<Duration, ApiError> {
-        match self.calls.ask(Request::SessionAge { session }).await {
+        match self
+            .replica
+            .calls
+            .ask(Request::SessionAge { session })
+            .await
+        {
             Response::SessionAge {
                 remaining_ms: Some(left_ms),
                 ..
@@ -138,7 +143,7 @@ impl ApiState {
         caller: &Caller,
         request: api::ListKeys,
     ) -> Result<ProofKeys, ApiError> {
-        let version = self.version_at(&caller.context, request.0).await?;
+        let version = self.replica.version_at(&caller.context, request.0).await?;
         access::allow(&version.state, &caller.principal, Action::View, None)?;
         Ok(self.proof_keys(&version.state))
     }

@@ -7,9 +7,9 @@ use quorate_wire::api::{
     Moving, ReleaseName, ReportReplicas, RequestDone,
 };
 
-use super::{ApiState, Caller, convert, explain, refusal};
+use super::{Caller, NativeApi, convert, explain, refusal};
 
-impl ApiState {
+impl NativeApi {
     /// Proposes a command that is harmless to repeat, so it takes no place among the request ids.
     async fn repeatable(
         &self,

@@ -11,13 +11,13 @@ use quorate_types::{Action, GroupName, Revision};
 use quorate_wire::api::{ApiError, ApiStream, Freshness, RouteUpdate, WatchRoutes};
 use tokio::sync::mpsc;
 
-use super::deltas::Delta;
 use super::pulled::pulled;
 use super::watch::OpenStream;
-use super::{ApiState, Caller, refusal};
+use super::{Caller, NativeApi, refusal};
 use crate::access::StandingRight;
 use crate::context::CallContext;
 use crate::publish::Version;
+use crate::publish::deltas::Delta;
 
 /// About the most bytes in one part of an update.
 const PART_BYTES: usize = 64 * 1024;
@@ -27,7 +27,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 type Sender = mpsc::Sender<Result<RouteUpdate, ApiError>>;
 
 pub(super) async fn start(
-    api: Arc<ApiState>,
+    api: Arc<NativeApi>,
     caller: Caller,
     request: WatchRoutes,
 ) -> Result<ApiStream<RouteUpdate>, ApiError> {
@@ -35,15 +35,15 @@ pub(super) async fn start(
         min_revision: request.min_revision,
         stale_ok: true,
     };
-    let version = api.version_at(&caller.context, freshness).await?;
+    let version = api.replica.version_at(&caller.context, freshness).await?;
     if check_set(&version.state, &request.set).is_err() {
         // This server may not know the set yet.
-        api.latest(&caller.context).await?;
+        api.replica.latest(&caller.context).await?;
     }
     let prefix = Some(format!("{}/", request.set));
     let right = StandingRight::new(caller.principal, Action::View, prefix);
     Ok(pulled(|sender| async move {
-        let _open = OpenStream::new(&api.metrics);
+        let _open = OpenStream::new(&api.replica.metrics);
         let Err(error) = watch(&api, &request.set, right, &sender).await;
         // The watch ends whether or not its watcher hears why.
         let _ = sender.send(Err(error)).await;
@@ -60,18 +60,18 @@ fn check_set(state: &State, set: &GroupName) -> Result<(), ApiError> {
 }
 
 async fn watch(
-    api: &ApiState,
+    api: &NativeApi,
     set: &GroupName,
     mut right: StandingRight,
     sender: &Sender,
 ) -> Result<Infallible, ApiError> {
-    let mut assignments = api.publisher.assignments();
-    let (_, mut place) = api.publisher.subscribe();
+    let mut assignments = api.replica.publisher.assignments();
+    let (_, mut place) = api.replica.publisher.subscribe();
     let mut idle = tokio::time::interval(IDLE_INTERVAL);
     idle.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut known, mut elected, mut is_idle) = (Revision::ZERO, BTreeSet::new(), false);
     loop {
-        let version = api.publisher.version();
+        let version = api.replica.version();
         let state = &version.state;
         right.check(state)?;
         check_set(state, set)?;
@@ -98,15 +98,15 @@ async fn watch(
             _ = assignments.changed() => {}
             _ = idle.tick() => {
                 // A server that is cut off must not keep its watchers on old routes.
-                api.latest(&CallContext::NONE).await?;
+                api.replica.latest(&CallContext::NONE).await?;
                 is_idle = true;
             }
-            batch = api.publisher.next(&mut place) => match batch {
+            batch = api.replica.publisher.next(&mut place) => match batch {
                 Some(batch) => {
                     let names = batch.deltas().await.iter().map(Delta::name);
                     elected.extend(names.filter(|it| it.as_str().starts_with(set.as_str())).cloned());
                 }
-                None => (known, place) = (Revision::ZERO, api.publisher.subscribe().1),
+                None => (known, place) = (Revision::ZERO, api.replica.publisher.subscribe().1),
             }
         }
     }

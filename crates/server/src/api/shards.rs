@@ -11,7 +11,7 @@ use quorate_wire::api::{
     ShardSetView, ShardView, SteerShards, TakeShards,
 };
 
-use super::{ApiState, Caller, PAGE_BYTES, refusal};
+use super::{Caller, NativeApi, PAGE_BYTES, refusal};
 use crate::access::may_view;
 
 /// How long the answer to an order waits for its placement.
@@ -96,7 +96,7 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
     (sets.into_values().collect(), hosts.into_values().collect())
 }
 
-impl ApiState {
+impl NativeApi {
     /// Checks that an [`overview`] fits in memory.
     pub(super) fn check_overview(&self, caller: &Caller, state: &State) -> Result<(), ApiError> {
         let sets = state.shards().sets().map(|it| (Some(it), None));
@@ -118,7 +118,11 @@ impl ApiState {
         let placed = async {
             let mut revision = done.revision;
             loop {
-                let version = self.publisher.reached(LogIndex::ZERO, revision).await;
+                let version = self
+                    .replica
+                    .publisher
+                    .reached(LogIndex::ZERO, revision)
+                    .await;
                 let state = &version.state;
                 if state.revision() < revision
                     || !state
@@ -289,7 +293,7 @@ impl ApiState {
         if !is_live || known == Revision::ZERO || version.state.shards().changed_at() > known {
             // Nodes delete data by this answer, and give up on an error. A lagging server may not
             // know the session yet, or a shard that another server has already assigned.
-            version = self.latest(&caller.context).await?;
+            version = self.replica.latest(&caller.context).await?;
         }
         let state = &version.state;
         crate::access::allow_waiter(state, &caller.principal, session)?;

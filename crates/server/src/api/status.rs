@@ -6,17 +6,20 @@ use std::time::{Duration, Instant};
 use quorate_consensus::{Pace, PeerState, Role, TimingBounds};
 use quorate_coord::{PendingKind, State};
 use quorate_replica::Status;
-use quorate_types::{GroupName, NodeAdmission, Phase, Principal};
+use quorate_types::{ClusterEpoch, GroupName, NodeAdmission, Phase, Principal};
 use quorate_wire::api::{self, ApiError, ApiErrorKind};
 use tokio::sync::Semaphore;
 
-use super::ApiState;
+use super::NativeApi;
 use super::approvals::recent_overrides;
 use super::members::{members_of, shape_of};
 use crate::access::may_view;
 use crate::admission::blocking::run_admitted;
+use crate::peer::{Levels, Peers};
+use crate::threads::laggard::too_far_behind;
+use crate::threads::watchdog::Watched;
+use crate::tls::Ports;
 use crate::upkeep;
-use crate::witness::too_far_behind;
 
 /// Maximum number of names in each list of pending changes.
 const NAMES_MAX: usize = 100;
@@ -25,6 +28,18 @@ const FEW_GROUPS: usize = 2_000;
 
 /// Allows one scan at a time. Scans bypass admission, so that `status` works during a read flood.
 static SCANNING: Semaphore = Semaphore::const_new(1);
+
+/// What only the status shows.
+pub(crate) struct StatusSources {
+    pub(crate) epoch: ClusterEpoch,
+    pub(crate) timing: TimingBounds,
+    pub(crate) certificates: Ports,
+    pub(crate) levels: Arc<Levels>,
+    /// For the round trips.
+    pub(crate) peers: Arc<Peers>,
+    /// For the duration of syncs.
+    pub(crate) watched: Arc<Watched>,
+}
 
 fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
@@ -66,9 +81,10 @@ impl Pending {
     }
 }
 
-impl ApiState {
+impl NativeApi {
     pub(super) async fn replica_status(&self) -> Result<Status, ApiError> {
-        let status = tokio::time::timeout(Duration::from_secs(2), self.calls.status()).await;
+        let status =
+            tokio::time::timeout(Duration::from_secs(2), self.replica.calls.status()).await;
         status.ok().flatten().ok_or_else(|| {
             ApiError::new(
                 ApiErrorKind::Overloaded,
@@ -79,9 +95,9 @@ impl ApiState {
     }
 
     async fn pending(&self, caller: &Principal) -> Pending {
-        let (publisher, caller) = (Arc::clone(&self.publisher), caller.clone());
+        let (publisher, caller) = (Arc::clone(&self.replica.publisher), caller.clone());
         let scan = move || Pending::of(&publisher.version().state, &caller);
-        if self.publisher.version().state.groups().count() <= FEW_GROUPS {
+        if self.replica.version().state.groups().count() <= FEW_GROUPS {
             return scan();
         }
         run_admitted(SCANNING.acquire(), scan)
@@ -95,7 +111,7 @@ impl ApiState {
     ) -> Result<api::ServerStatus, ApiError> {
         let pending = self.pending(&caller.principal).await;
         let status = self.replica_status().await?;
-        let version = self.publisher.version();
+        let version = self.replica.version();
         let state = &version.state;
         let now = crate::clock::now();
         let phases = Phase::ALL.map(|phase| (phase, state.groups().count_in(phase) as u64));
@@ -119,23 +135,23 @@ impl ApiState {
                 .map(|laggard| laggard.entries),
         });
         let read_at = Instant::now();
-        let round_trips = self.peers.round_trips(read_at).into_iter();
+        let round_trips = self.sources.peers.round_trips(read_at).into_iter();
         let round_trips = round_trips.map(|(to, of)| api::RoundTrip {
             to,
             typical_us: us(of.typical),
             worst_us: us(of.worst),
             age_ms: ms(of.age),
         });
-        let syncs = self.watched.syncs.summary(read_at);
-        let known = Arc::clone(&self.membership.borrow());
+        let syncs = self.sources.watched.syncs.summary(read_at);
+        let known = Arc::clone(&self.replica.membership.borrow());
         let configuration = &known.configuration;
         Ok(api::ServerStatus {
-            cluster: self.cluster,
-            id: self.own,
-            name: self.name.clone(),
+            cluster: self.replica.cluster,
+            id: self.replica.own,
+            name: self.replica.name.clone(),
             version: crate::VERSION.to_owned(),
             role: match status.role {
-                Role::Follower if configuration.is_learner(self.own) => api::Role::Learner,
+                Role::Follower if configuration.is_learner(self.replica.own) => api::Role::Learner,
                 Role::Follower => api::Role::Follower,
                 Role::PreCandidate | Role::Candidate => api::Role::Candidate,
                 Role::Leader => api::Role::Leader,
@@ -148,14 +164,14 @@ impl ApiState {
             revision: state.revision(),
             cluster_time_ms: version.cluster_time_now().0,
             feature_level: state.feature_level(),
-            feature_level_allowed: self.levels.range().1,
+            feature_level_allowed: self.sources.levels.range().1,
             feature_level_known: quorate_coord::FEATURE_LEVEL_MAX,
             config_epoch: configuration.epoch,
             members: members_of(configuration),
-            cluster_epoch: self.epoch,
+            cluster_epoch: self.sources.epoch,
             shape: shape_of(configuration),
             joint: configuration.is_joint(),
-            timing: timing_of(&status.pace, &self.timing),
+            timing: timing_of(&status.pace, &self.sources.timing),
             preferred_regions: configuration.preferred_regions.clone(),
             round_trips: round_trips.collect(),
             sync_us: syncs.map_or(0, |of| us(of.typical)),
@@ -170,13 +186,14 @@ impl ApiState {
             pending_specs: pending.specs,
             disk_stalled_ms: status.disk_stalled.map(ms),
             certificate_left_s: self
+                .sources
                 .certificates
                 .all()
                 .filter_map(|port| upkeep::left(port))
                 .map(|left| left.as_secs())
                 .min(),
             overrides: recent_overrides(state, &caller.principal, crate::clock::wall()),
-            uptime_ms: ms(self.started.elapsed()),
+            uptime_ms: ms(self.replica.started.elapsed()),
         })
     }
 }

@@ -12,7 +12,7 @@ use quorate_wire::api::{
     TreeSessionPage, TreeStatus, Znode, ZnodeAcl, ZnodePage,
 };
 
-use super::{ApiState, Caller, refusal};
+use super::{Caller, NativeApi, refusal};
 use crate::access::may_view;
 
 /// A page ends with the znode that reaches this size.
@@ -63,10 +63,10 @@ fn imported(znode: Znode) -> ImportedZnode {
     }
 }
 
-impl ApiState {
+impl NativeApi {
     /// Answers without a quorum, like the other parts of `quorate status`.
     pub(super) async fn get_tree_status(&self, _: &Caller) -> Result<TreeStatus, ApiError> {
-        let (version, port) = (self.publisher.version(), self.zookeeper.as_ref());
+        let (version, port) = (self.replica.version(), self.zookeeper.as_ref());
         let (connections, watches) = port.map(|port| port.usage()).unwrap_or_default();
         let tree = version.state.tree();
         Ok(TreeStatus::new(
@@ -116,7 +116,9 @@ impl ApiState {
         let version = read.await?;
         if request.after.is_none() && version.state.record().is_recorded() {
             let listing = Command::Audit(AuditCommand::ListZnodes);
-            let recorded = self.propose_as(&caller.context, caller.principal.clone(), listing);
+            let recorded =
+                self.replica
+                    .propose_as(&caller.context, caller.principal.clone(), listing);
             recorded
                 .await
                 .then_some(())
@@ -136,12 +138,12 @@ impl ApiState {
                 break;
             }
         }
-        (self.calls.admission.check(Use::Answer(bytes))).map_err(refusal::of)?;
+        (self.replica.calls.admission.check(Use::Answer(bytes))).map_err(refusal::of)?;
         let clients = tree
             .sessions()
             .take(CLIENTS_NAMED)
             .filter_map(|id| Some(format!("session {} at {}", id.0, tree.client(id)?.address)));
-        let quota_bytes = self.quota_bytes.unwrap_or(u64::MAX);
+        let quota_bytes = self.history.quota_bytes.unwrap_or(u64::MAX);
         Ok(ZnodePage::new(
             tree.zxid().0,
             znodes,
@@ -158,7 +160,7 @@ impl ApiState {
         request: ImportZnodes,
     ) -> Result<Done, ApiError> {
         let bytes: usize = request.znodes.iter().map(Znode::size_bytes).sum();
-        let state = &self.publisher.version().state;
+        let state = &self.replica.version().state;
         // An import is many commands. Approving only the first would leave the tree empty and closed.
         if state.access().approval_rule(Action::ChangeAccess).is_some() {
             return Err(ApiError::invalid(
@@ -169,7 +171,11 @@ impl ApiState {
             true => state.kv().size_bytes(),
             false => state.data_bytes(),
         };
-        if let Some(max) = self.quota_bytes.filter(|max| kept + bytes as u64 > *max) {
+        if let Some(max) = self
+            .history
+            .quota_bytes
+            .filter(|max| kept + bytes as u64 > *max)
+        {
             return Err(ApiError::invalid(format!(
                 "the znodes exceed the quota of {max} bytes: raise `quota_backend_bytes`"
             )));

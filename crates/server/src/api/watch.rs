@@ -8,14 +8,14 @@ use quorate_types::{Action, LogIndex, Revision};
 use quorate_wire::api::{ApiError, ApiStream, WatchGroups, WatchItem};
 use tokio::sync::mpsc;
 
-use super::deltas::Delta;
 use super::pulled::pulled;
-use super::{ApiState, Caller, convert};
+use super::{Caller, NativeApi};
 use crate::access::StandingRight;
 use crate::admission::turn::SnapshotTurn;
-use crate::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
 use crate::metrics::Metrics;
+use crate::publish::deltas::Delta;
 use crate::publish::{Batch, Version};
+use crate::replica::contact::{NO_LEADER_TIME, WATCH_LAG_MAX};
 
 /// Maximum number of groups in one piece of a snapshot. Configurations may be large, and pieces
 /// must stay well below the largest message.
@@ -32,27 +32,29 @@ type Sender = mpsc::Sender<Result<WatchItem, ApiError>>;
 
 /// Starts a watch once this server has reached the requested revision.
 pub(super) async fn start(
-    api: Arc<ApiState>,
+    api: Arc<NativeApi>,
     caller: Caller,
     request: WatchGroups,
 ) -> Result<ApiStream<WatchItem>, ApiError> {
-    api.contact.caught_up().await?;
-    api.contact.check(NO_LEADER_TIME)?;
-    api.contact.check_lag(WATCH_LAG_MAX)?;
-    api.reach(LogIndex::ZERO, request.min_revision).await?;
+    api.replica.contact.caught_up().await?;
+    api.replica.contact.check(NO_LEADER_TIME)?;
+    api.replica.contact.check_lag(WATCH_LAG_MAX)?;
+    api.replica
+        .reach(LogIndex::ZERO, request.min_revision)
+        .await?;
     let prefix = Some(request.prefix.clone());
     let turn = SnapshotTurn::new(
-        Arc::clone(&api.calls.admission),
+        Arc::clone(&api.replica.calls.admission),
         caller.context.origin,
         caller.principal.clone(),
     );
     let mut right = StandingRight::new(caller.principal, Action::View, prefix);
-    right.check(&api.publisher.version().state)?;
+    right.check(&api.replica.version().state)?;
     Ok(pulled(|sender| async move {
-        let _open = OpenStream::new(&api.metrics);
+        let _open = OpenStream::new(&api.replica.metrics);
         let error = tokio::select! {
             Err(error) = watch(&api, &request.prefix, &mut right, turn, &sender) => error,
-            error = api.contact.lost() => error,
+            error = api.replica.contact.lost() => error,
         };
         drop(sender.send(Err(error)).await);
     }))
@@ -80,7 +82,7 @@ async fn send(sender: &Sender, item: WatchItem) {
 }
 
 async fn watch(
-    api: &ApiState,
+    api: &NativeApi,
     prefix: &str,
     right: &mut StandingRight,
     mut turn: SnapshotTurn,
@@ -90,7 +92,7 @@ async fn watch(
         if has_many_groups(api, prefix) {
             turn.begin(SILENCE_MAX).await;
         }
-        let (version, mut place) = api.publisher.subscribe();
+        let (version, mut place) = api.replica.publisher.subscribe();
         right.check(&version.state)?;
         let mut delivered = snapshot(version, prefix, &turn, sender).await;
         turn.end();
@@ -99,12 +101,12 @@ async fn watch(
         progress.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let next = tokio::select! {
-                next = api.publisher.next(&mut place) => next,
+                next = api.replica.publisher.next(&mut place) => next,
                 _ = progress.tick() => {
-                    api.contact.check_lag(WATCH_LAG_MAX)?;
-                    right.check(&api.publisher.version().state)?;
+                    api.replica.contact.check_lag(WATCH_LAG_MAX)?;
+                    right.check(&api.replica.version().state)?;
                     // The ring leaves out revisions that no stream needs to hear of.
-                    if let (newest, end) = api.publisher.subscribe() && end == place {
+                    if let (newest, end) = api.replica.publisher.subscribe() && end == place {
                         delivered = newest.state.revision();
                     }
                     if told < delivered || told_at.elapsed() >= SILENCE_MAX {
@@ -115,14 +117,14 @@ async fn watch(
                 }
             };
             let Some(batch) = next else { break };
-            right.check(&api.publisher.version().state)?;
+            right.check(&api.replica.version().state)?;
             let revision = batch.revision();
             if send_deltas(batch, prefix, sender).await.is_none() {
                 break;
             }
             delivered = delivered.max(revision);
         }
-        api.metrics.watch_resyncs.increment(1);
+        api.replica.metrics.watch_resyncs.increment(1);
         let reason =
             "the watcher fell too far behind, or this server installed a snapshot".to_owned();
         send(sender, WatchItem::Resync { reason }).await;
@@ -143,8 +145,8 @@ async fn send_deltas(mut batch: Arc<Batch>, prefix: &str, sender: &Sender) -> Op
     Some(())
 }
 
-fn has_many_groups(api: &ApiState, prefix: &str) -> bool {
-    let version = api.publisher.version();
+fn has_many_groups(api: &NativeApi, prefix: &str) -> bool {
+    let version = api.replica.version();
     let mut groups = version.state.groups().after(prefix, None);
     groups.nth(CHUNK_GROUPS).is_some()
 }
@@ -161,7 +163,7 @@ async fn snapshot(
         for group in version.state.groups().after(prefix, after.as_ref()) {
             let tenure = group.tenure.as_ref();
             bytes += tenure.map_or(0, |it| it.configuration.size_bytes()) + 128;
-            chunk.push(convert::group_state(group));
+            chunk.push(crate::publish::deltas::group_state(group));
             if chunk.len() == CHUNK_GROUPS || bytes >= CHUNK_BYTES {
                 break;
             }

@@ -68,7 +68,7 @@ impl RescuedLog {
     /// # Errors
     /// [`BootError`]: the hash files cannot be written.
     pub fn repair(&self) -> Result<Frontier, BootError> {
-        crate::record::repair::rebuild_hashes(&self.files)?;
+        super::audit_hashes::rebuild_hashes(&self.files)?;
         let earlier = unbroken_from(&self.files).and_then(|it| self.files.frontier_before(it));
         Ok(earlier.unwrap_or_else(|| self.files.tree.clone()))
     }

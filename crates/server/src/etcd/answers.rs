@@ -47,7 +47,7 @@ impl Etcd {
         caller: &Caller,
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
-        let admission = Arc::clone(&self.api.calls.admission);
+        let admission = Arc::clone(&self.replica.calls.admission);
         let (origin, backlog) = (&caller.context.origin, caller.context.backlog());
         let permit = admission
             .admit_read(origin, backlog, class, &caller.sharer())
@@ -78,7 +78,7 @@ impl Etcd {
         if bytes >= LARGE_BYTES {
             let _permit = permit.map(Arc::new);
             let unsent = Arc::new(
-                self.api
+                self.replica
                     .calls
                     .admission
                     .memory

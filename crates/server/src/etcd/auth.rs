@@ -118,12 +118,15 @@ impl Etcd {
         answer: impl FnOnce(Vec<String>) -> T + Send + 'static,
     ) -> Result<Response<T>, Status> {
         let caller = self.caller(request)?;
-        let (api, copies) = (Arc::clone(&self.api), 2 * caller.context.answer_copies());
+        let (replica, copies) = (
+            Arc::clone(&self.replica),
+            2 * caller.context.answer_copies(),
+        );
         self.aside(&caller, move || {
-            let version = api.publisher.version();
+            let version = replica.version();
             let names = names(version.state.auth()).map_err(|it| errors::of_auth(&it))?;
             let bytes: usize = names.iter().map(|it| it.len() + size_of::<String>()).sum();
-            api.calls.admission.check(Use::Answer(copies * bytes))?;
+            replica.calls.admission.check(Use::Answer(copies * bytes))?;
             let names = names.into_iter().map(str::to_owned).collect();
             Ok((answer(names), bytes))
         })
@@ -258,8 +261,7 @@ impl Auth for Etcd {
         let request = request.into_inner();
         let name = request.name;
         let has_none = self
-            .api
-            .publisher
+            .replica
             .version()
             .state
             .auth()
@@ -318,7 +320,7 @@ impl Auth for Etcd {
         let name = &request.get_ref().role;
         let question = |auth: &AuthStore, user: Option<&KvCaller>| auth.check_role(user, name);
         let header = self.consult(&request, question).await?.1;
-        let (name, publisher) = (name.clone(), Arc::clone(&self.api.publisher));
+        let (name, publisher) = (name.clone(), Arc::clone(&self.replica.publisher));
         self.aside(&self.caller(&request)?, move || {
             let version = publisher.version();
             let role = version.state.auth().role(&name);

@@ -103,7 +103,7 @@ impl Etcd {
         caller: &Caller,
     ) -> Result<impl Stream<Item = Chunk> + use<>, Status> {
         let permit = RUNNING.acquire().await;
-        let memory = Arc::clone(&self.api.calls.admission.memory);
+        let memory = Arc::clone(&self.replica.calls.admission.memory);
         let began = memory.ledger().pressure();
         let lacks_memory = Box::new(move || !memory.allows(Use::Backup { began }));
         let version = self.read(caller, false).await?;
@@ -113,7 +113,7 @@ impl Etcd {
             .as_ref()
             .and_then(|it| Principal::new(&it.user).ok());
         if !self
-            .api
+            .replica
             .record_download(
                 &caller.context,
                 &version.state,
@@ -129,7 +129,7 @@ impl Etcd {
         let (index, term) = version.state.applied();
         let meta = SnapshotMeta {
             last: LogPosition { term, index },
-            configuration: Configuration::clone(&self.api.membership.borrow().configuration),
+            configuration: Configuration::clone(&self.replica.membership.borrow().configuration),
         };
         let identity = version.state.identity();
         let snapshot =

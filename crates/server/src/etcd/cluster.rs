@@ -23,7 +23,7 @@ impl Etcd {
     }
 
     fn known(&self) -> Arc<Known> {
-        Arc::clone(&self.api.membership.borrow())
+        Arc::clone(&self.replica.membership.borrow())
     }
 
     fn check_member(&self, id: u64) -> Result<Member, Status> {
@@ -60,7 +60,7 @@ impl Etcd {
     }
 
     fn members(&self, configuration: &Configuration) -> Vec<pb::Member> {
-        let Ports { client, peer, .. } = &self.api.certificates;
+        let Ports { client, peer, .. } = &self.certificates;
         let members = configuration.members.iter();
         members
             .map(|(id, member)| pb::Member {
@@ -83,11 +83,10 @@ impl Etcd {
         caller: &Caller,
         change: MemberChange,
     ) -> Result<Arc<Configuration>, Status> {
-        if self.api.asks_for_members() {
+        if self.member_changes.must_ask() {
             // What would be refused in the end is refused at once.
             self.make_members(change.clone(), true).await?;
-            self.apply(caller, self.api.ask_for_members(&change))
-                .await?;
+            self.apply(caller, self.member_changes.ask(&change)).await?;
         }
         let made = self.make_members(change, false).await;
         made.inspect_err(|status| {
@@ -95,7 +94,7 @@ impl Etcd {
                 return; // it may have been made
             }
             let call = format!("the change of the members: {}", status.message());
-            self.api.note_refused(&caller.sharer(), &call);
+            self.replica.note_refused(&caller.sharer(), &call);
         })
     }
 
@@ -104,12 +103,12 @@ impl Etcd {
         change: MemberChange,
         dry_run: bool,
     ) -> Result<Arc<Configuration>, Status> {
-        (self.api.check_members(&change).await).map_err(Status::failed_precondition)?;
+        (self.member_changes.check(&change).await).map_err(Status::failed_precondition)?;
         let call = Call::ChangeMembers {
             change: Box::new(change),
             dry_run,
         };
-        match self.api.calls.ask(call).await {
+        match self.replica.calls.ask(call).await {
             Answer::Members(configuration) => Ok(configuration),
             Answer::MembersRefused(refused) => Err(refused_of(refused)),
             Answer::Refused(_) => Err(Status::unavailable("etcdserver: no leader")),
@@ -245,7 +244,7 @@ impl Cluster for Etcd {
             let index = self.read_index(&caller.context).await?;
             // Include changes that were committed before the call.
             drop(
-                self.api
+                self.replica
                     .publisher
                     .reached(index, quorate_types::Revision::ZERO)
                     .await,

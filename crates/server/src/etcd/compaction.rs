@@ -74,14 +74,14 @@ pub(crate) async fn compact_forever(etcd: Etcd, mode: AutoCompaction) {
     loop {
         tokio::time::sleep(compactor.interval()).await;
         let (revision, compacted) = {
-            let version = etcd.api.publisher.version();
+            let version = etcd.replica.version();
             let store = version.state.kv();
             (store.revision(), store.compacted())
         };
         let Some(through) = compactor.due(clock::now(), revision, compacted) else {
             continue;
         };
-        if etcd.api.role.borrow().role == Role::Leader {
+        if etcd.replica.role.borrow().role == Role::Leader {
             etcd.compact_through(through).await;
         }
     }

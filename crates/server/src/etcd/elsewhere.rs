@@ -44,7 +44,7 @@ impl Retries {
         } else if policy.kind == Kind::Read && headers.contains_key(&CLIENT_API_VERSION) {
             Some(Self::ByKind)
         } else if headers.contains_key(&CLIENT_API_VERSION) {
-            let timeout = crate::http::timeout_of(headers);
+            let timeout = crate::http::headers::timeout_of(headers);
             Some(Self::ByText(
                 timeout.and_then(|it| Instant::now().checked_add(it)),
             ))

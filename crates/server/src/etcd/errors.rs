@@ -15,6 +15,7 @@ use quorate_replica::Refusal;
 use quorate_wire::api::ApiError;
 use tonic::{Code, Status};
 
+use crate::access::Refused;
 use crate::admission::Overloaded;
 use crate::http::headers::CLIENT_API_VERSION;
 pub(super) use crate::http::refusal::of_stream as of_refused_stream;
@@ -177,6 +178,17 @@ pub(crate) fn of_auth(error: &AuthError) -> Status {
 pub(crate) fn unexpected(reply: &impl std::fmt::Debug) -> Status {
     tracing::error!(?reply, "a command was applied with an unexpected reply");
     Status::unavailable("quorate: the command was applied with an unexpected reply")
+}
+
+/// A refusal by access control.
+pub(crate) fn of_refused_caller(refused: &Refused) -> Status {
+    of_auth(&match refused {
+        Refused::Unknown => return Status::unimplemented("this server has no such method"),
+        Refused::Behind(_) => return behind(),
+        Refused::Stranger => AuthError::UserEmpty,
+        Refused::BadToken => AuthError::InvalidToken,
+        Refused::Denied(_) => AuthError::PermissionDenied,
+    })
 }
 
 #[cfg(test)]

@@ -16,11 +16,12 @@ use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service;
 
 use super::elsewhere::{HOLD_TIME, Retries};
-use super::{Etcd, MESSAGE_BYTES_MAX, answers, caller, errors, led};
-use crate::contact::{Contact, NO_LEADER_TIME};
-use crate::http::Connection;
+use super::{Etcd, MESSAGE_BYTES_MAX, answers, errors, led};
+use crate::access::{self, credential};
+use crate::http::send_away::Connection;
 use crate::policy::{Policy, Tag};
-use crate::{access, witness};
+use crate::replica::contact::{Contact, NO_LEADER_TIME};
+use crate::witness;
 
 /// The checks before each call, and the services that are called most.
 #[derive(Clone)]
@@ -44,15 +45,17 @@ impl Gate {
     }
 
     pub(crate) fn is_stuck(&self) -> bool {
-        self.etcd.api.contact.is_stuck()
+        self.etcd.replica.contact.is_stuck()
     }
 
     /// Waits until this server has a leader, keeps up with it, and is no witness.
     pub(crate) async fn await_fitness(&self, at_most: Duration) {
-        let api = &self.etcd.api;
-        let is_fit =
-            |contact: &Contact| !contact.is_unfit_for_leases() && witness::refusal(api).is_none();
-        api.contact
+        let replica = &self.etcd.replica;
+        let is_fit = |contact: &Contact| {
+            !contact.is_unfit_for_leases() && witness::refusal(replica).is_none()
+        };
+        replica
+            .contact
             .unless(is_fit, tokio::time::sleep(at_most))
             .await;
     }
@@ -80,19 +83,19 @@ impl Gate {
         if !policy.has(Tag::ForLeases) {
             return self.check_and_serve(policy, request, serve).await;
         }
-        let has_password = policy.has(Tag::Login) || caller::shows_token(request.headers());
+        let has_password = policy.has(Tag::Login) || credential::shows_token(request.headers());
         let connection = request.extensions().get::<Connection>().cloned();
         let served = Box::pin(self.check_and_serve(policy, request, serve));
-        let api = &self.etcd.api;
+        let replica = &self.etcd.replica;
         let is_hopeless = |contact: &Contact| match policy.has(Tag::Login) {
             // The leader confirms a login at a server that lags.
             true if contact.has_caught_up() => contact.is_cut_off(),
             _ => contact.is_unfit_for_leases(),
         };
-        let served = api.contact.unless(is_hopeless, served).await;
+        let served = replica.contact.unless(is_hopeless, served).await;
         // Without a leader, a call may also be refused at once.
         let is_refused =
-            served.is_none() || api.contact.is_cut_off() || witness::refusal(api).is_some();
+            served.is_none() || replica.contact.is_cut_off() || witness::refusal(replica).is_some();
         if let Some(connection) = connection.filter(|_| is_refused) {
             connection.send_away(has_password);
         }
@@ -111,14 +114,14 @@ impl Gate {
         if let Some(retries) = retries {
             request.extensions_mut().insert(retries);
         }
-        let known = access::await_rights(&self.etcd.api, policy, request);
+        let known = access::await_rights(&self.etcd.replica, policy, request);
         let known = match retries {
             Some(_) => {
                 (tokio::time::timeout(HOLD_TIME, known).await).map_err(|_| errors::behind())?
             }
             None => known.await,
         };
-        known.map_err(|refused| access::refusal_as_etcd(&refused))
+        known.map_err(|refused| errors::of_refused_caller(&refused))
     }
 
     async fn check_and_serve(
@@ -127,8 +130,8 @@ impl Gate {
         mut request: Request<Body>,
         serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
     ) -> Response<Body> {
-        if let Some(refused) = witness::refuse_etcd(&self.etcd.api, policy, &request) {
-            return refused.into_http();
+        if let Some(why) = witness::refusal_of(&self.etcd.replica, policy) {
+            return errors::not_served(why, policy, request.headers()).into_http();
         }
         let retries = Retries::of(policy, request.headers());
         let reword = |response| match retries {
@@ -138,29 +141,22 @@ impl Gate {
         if let Err(refused) = self.await_rights(policy, retries, &mut request).await {
             return reword(refused.into_http());
         }
-        caller::catch_up(&self.etcd.api, &mut request).await;
-        let is_guarded = self
-            .etcd
-            .api
-            .publisher
-            .version()
-            .state
-            .access()
-            .is_guarded();
+        credential::catch_up(&self.etcd.replica, &mut request).await;
+        let is_guarded = self.etcd.replica.version().state.access().is_guarded();
         // Boxing this wait keeps the future of every call small.
         if is_guarded
             && let Err(refused) =
-                Box::pin(access::admit(&self.etcd.api, policy, &mut request)).await
+                Box::pin(access::admit(&self.etcd.replica, policy, &mut request)).await
         {
-            return reword(access::refusal_as_etcd(&refused).into_http());
+            return reword(errors::of_refused_caller(&refused).into_http());
         }
         let admitted = is_guarded.then(|| access::Admitted::of(&request));
         let needs_leader = led::is_required(request.headers());
-        if needs_leader && self.etcd.api.contact.check(NO_LEADER_TIME).is_err() {
+        if needs_leader && self.etcd.replica.contact.check(NO_LEADER_TIME).is_err() {
             return led::refusal().into_http();
         }
         let is_watch = policy.has(Tag::Watch);
-        let response = match crate::http::timeout_of(request.headers()) {
+        let response = match crate::http::headers::timeout_of(request.headers()) {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
             Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
                 Ok(response) => response,
@@ -169,12 +165,12 @@ impl Gate {
             None => serve(request).await,
         };
         if let Some(admitted) = admitted {
-            admitted.note(&self.etcd.api, &response);
+            admitted.note(&self.etcd.replica, &response);
         }
         let response = answers::finish(reword(response));
         match needs_leader {
-            true => led::end_without_leader(response, Arc::clone(&self.etcd.api), is_watch),
-            false if is_watch => led::end_when_stuck(response, Arc::clone(&self.etcd.api)),
+            true => led::end_without_leader(response, Arc::clone(&self.etcd.replica), is_watch),
+            false if is_watch => led::end_when_stuck(response, Arc::clone(&self.etcd.replica)),
             false => response,
         }
     }

@@ -20,9 +20,9 @@ pub(crate) async fn trim_group_history_forever(etcd: Etcd) {
     let mut seen = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let version = etcd.api.publisher.version();
+        let version = etcd.replica.version();
         let kv = version.state.kv();
-        let leads = etcd.api.role.borrow().role == Role::Leader;
+        let leads = etcd.replica.role.borrow().role == Role::Leader;
         // Users' writes do not raise this revision.
         let now = Some(version.state.revision());
         if !leads || kv.size_bytes() < bytes_max || std::mem::replace(&mut seen, now) == now {
@@ -32,7 +32,7 @@ pub(crate) async fn trim_group_history_forever(etcd: Etcd) {
         drop(version);
         for before in pieces {
             (etcd
-                .api
+                .replica
                 .report_load(OverloadCommand::TrimOwnKeys { before }))
             .await;
         }

@@ -111,12 +111,12 @@ impl Kv for Etcd {
             let reply = store.range(&range).map_err(|e| errors::of_kv(&e))?;
             let bytes = reply.kvs.iter().map(convert::size_bytes).sum();
             if bytes < LARGE_BYTES {
-                self.api.calls.admission.check(Use::Answer(bytes))?;
+                self.replica.calls.admission.check(Use::Answer(bytes))?;
                 return Ok(Response::new(convert::range_response(&reply, header)));
             }
         }
         let (admission, copies) = (
-            Arc::clone(&self.api.calls.admission),
+            Arc::clone(&self.replica.calls.admission),
             caller.context.answer_copies(),
         );
         drop(version);
@@ -151,7 +151,7 @@ impl Kv for Etcd {
         check_streamed(request.get_ref())?;
         let (version, range) = self.readable(&caller, request.get_ref()).await?;
         drop(version);
-        let admission = Arc::clone(&self.api.calls.admission);
+        let admission = Arc::clone(&self.replica.calls.admission);
         let key_lists = ReadAhead::new(
             &admission,
             caller.context.footprint.as_deref(),
@@ -200,7 +200,7 @@ impl Kv for Etcd {
         let op = KvOp::Put(convert::put(&request));
         checked(kv::check(&op, TXN_OPS_MAX))?;
         check_size(&request)?;
-        let cost = super::quota::of_op(&op, self.api.publisher.version().state.kv());
+        let cost = super::quota::of_op(&op, self.replica.version().state.kv());
         self.check_quota(&caller, Some(&op), cost).await?;
         let reserved = self.reserve(&caller, &op).await?;
         let (revision, reply) = self.execute(&caller, op).await?;
@@ -255,7 +255,7 @@ impl Kv for Etcd {
         }
         check_size(&request)?;
         let reserved = self.reserve(&caller, &op).await?;
-        let cost = super::quota::of_op(&op, self.api.publisher.version().state.kv());
+        let cost = super::quota::of_op(&op, self.replica.version().state.kv());
         self.check_quota(&caller, Some(&op), cost).await?;
         if super::restore::enters_queue(&op) {
             self.await_old_holders().await;
@@ -416,7 +416,7 @@ impl Etcd {
         read: impl FnOnce(&Version, pb::ResponseHeader) -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<Response<T>, Status> {
         let (publisher, reader, header) = (
-            Arc::clone(&self.api.publisher),
+            Arc::clone(&self.replica.publisher),
             caller.clone(),
             self.header(0),
         );
@@ -432,8 +432,8 @@ impl Etcd {
 
     /// Counts a read against its user's rate limit.
     pub(super) fn check_rate(&self, caller: &Caller) -> Result<(), Status> {
-        let (version, user) = (self.api.publisher.version(), caller.sharer());
-        let admission = &self.api.calls.admission;
+        let (version, user) = (self.replica.version(), caller.sharer());
+        let admission = &self.replica.calls.admission;
         Ok(admission.check_rate(&caller.context.origin, &version.state, user.as_str())?)
     }
 
@@ -457,7 +457,7 @@ impl Etcd {
             reply.map_err(|e| errors::of_kv(&e))
         };
         let (admission, copies) = (
-            Arc::clone(&self.api.calls.admission),
+            Arc::clone(&self.replica.calls.admission),
             caller.context.answer_copies(),
         );
         if is_small {
@@ -477,8 +477,8 @@ impl Etcd {
 
     /// Waits until this server has freed what a compaction removed.
     async fn swept(&self, revision: u64) {
-        let mut changes = self.api.publisher.changes();
-        while self.api.publisher.version().state.kv().swept() < revision {
+        let mut changes = self.replica.publisher.changes();
+        while self.replica.version().state.kv().swept() < revision {
             if changes.changed().await.is_err() {
                 return; // the server stops
             }
@@ -513,7 +513,7 @@ fn is_within(store: &KvStore, op: &KvOp, keys_max: usize, bytes_limit: usize) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::space::Space;
+    use crate::publish::space::Space;
 
     #[test]
     fn only_a_range_of_few_keys_and_bytes_is_a_list() {

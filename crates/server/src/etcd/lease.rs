@@ -19,10 +19,11 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Caller, Etcd, convert, errors};
-use crate::contact::Contact;
+use crate::access::credential::shows_token;
 use crate::context::CallContext;
-use crate::http::Connection;
+use crate::http::send_away::Connection;
 use crate::publish::Version;
+use crate::replica::contact::Contact;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
@@ -68,7 +69,7 @@ impl Etcd {
         };
         match self.apply(caller, command).await? {
             Reply::LeaseGranted { session, ttl_ms } => {
-                let applied = self.api.publisher.version().state.revision();
+                let applied = self.replica.version().state.revision();
                 self.granted.note(session, caller.sharer(), applied);
                 Ok((session, ttl_ms))
             }
@@ -82,7 +83,7 @@ impl Etcd {
         let Ok(id) = u64::try_from(id).map(SessionId) else {
             return Ok(None);
         };
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         if let Some((session, user)) = self.granted.find(id, version.state.revision())
             && user == caller.sharer()
         {
@@ -103,24 +104,24 @@ impl Etcd {
         let newest = async {
             // At a follower, even the index is answered only once it is applied.
             let index = self.read_index(&caller.context).await?;
-            Ok(self.api.publisher.reached(index, Revision::ZERO).await)
+            Ok(self.replica.publisher.reached(index, Revision::ZERO).await)
         };
-        let newest = (self.api.contact).unless(Contact::is_unfit_for_leases, newest);
+        let newest = (self.replica.contact).unless(Contact::is_unfit_for_leases, newest);
         // The lag may have just begun.
-        let newest = tokio::time::timeout(self.api.contact.lease_patience(), newest).await;
+        let newest = tokio::time::timeout(self.replica.contact.lease_patience(), newest).await;
         newest.ok().flatten().ok_or_else(errors::behind)?
     }
 
     /// Passes a keep-alive to the leader. Without one, a short lease soon tries another server.
     async fn renew(&self, session: SessionKey) -> Answer {
         let is_cut_off = |contact: &Contact| {
-            let version = self.api.publisher.version();
+            let version = self.replica.version();
             let ttl_ms = version.state.session(session.id).map_or(0, |it| it.ttl_ms);
             let limit = Duration::from_millis(ttl_ms / 6).max(contact.lease_patience());
             contact.check(limit).is_err()
         };
-        let call = self.api.calls.ask(Call::KeepAlive { session, seq: 0 });
-        match self.api.contact.unless(is_cut_off, call).await {
+        let call = self.replica.calls.ask(Call::KeepAlive { session, seq: 0 });
+        match self.replica.contact.unless(is_cut_off, call).await {
             // Not "no leader", on which the Go client may give its leases up. A follower also says
             // that when its leader answers late.
             None | Some(Answer::Refused(Refusal::NoLeader)) => Answer::Unknown,
@@ -134,22 +135,18 @@ impl Etcd {
             let Some(session) = self.session(caller, id).await? else {
                 return Ok(0);
             };
-            if super::line::waits_in_vain(&self.api, session.id) {
+            if super::line::waits_in_vain(&self.replica, session.id) {
                 return Err(errors::behind());
             }
             if !caller.has_ownerless_leases
-                && self
-                    .api
-                    .publisher
-                    .version()
-                    .state
-                    .nodes()
-                    .is_ownerless(session)
+                && self.replica.version().state.nodes().is_ownerless(session)
             {
-                let (api, user) = (self.api.clone(), caller.sharer());
+                let (replica, user) = (self.replica.clone(), caller.sharer());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
-                tokio::spawn(async move { api.propose_as(&CallContext::NONE, user, adopt).await });
+                tokio::spawn(
+                    async move { replica.propose_as(&CallContext::NONE, user, adopt).await },
+                );
             }
             match self.renew(session).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),
@@ -172,7 +169,7 @@ impl Etcd {
 
     /// Milliseconds until a session expires, from the leader's memory.
     async fn remaining_ms(&self, session: SessionKey) -> Result<Option<u64>, Status> {
-        match self.api.calls.ask(Call::SessionAge { session }).await {
+        match self.replica.calls.ask(Call::SessionAge { session }).await {
             Answer::SessionAge { remaining_ms, .. } => Ok(remaining_ms),
             Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
             Answer::Unknown => Err(errors::timed_out()),
@@ -241,7 +238,7 @@ impl Lease for Etcd {
         let caller = self.caller(&request)?;
         let shared = Arc::new((self.clone(), caller));
         let connection = request.extensions().get::<Connection>().cloned();
-        let has_password = super::shows_token(request.metadata().as_ref());
+        let has_password = shows_token(request.metadata().as_ref());
         let ids =
             (request.into_inner()).map(|it| it.map(|it| it.id).map_err(super::answers::name_limit));
         let answer = move |id| {
@@ -253,7 +250,7 @@ impl Lease for Etcd {
                 Ok(pb::LeaseKeepAliveResponse { header, id, ttl })
             }
         };
-        let admission = Arc::clone(&self.api.calls.admission);
+        let admission = Arc::clone(&self.replica.calls.admission);
         let reserve = move || admission.memory.reserve(Use::Renewal).ok().flatten();
         let answers = super::keep_alives::answer_all(ids, answer, reserve);
         let answers = answers.inspect_err(move |status| {
@@ -304,9 +301,9 @@ impl Lease for Etcd {
             return Ok(Response::new(answer));
         }
         drop(version);
-        let publisher = Arc::clone(&self.api.publisher);
+        let publisher = Arc::clone(&self.replica.publisher);
         let (admission, copies) = (
-            Arc::clone(&self.api.calls.admission),
+            Arc::clone(&self.replica.calls.admission),
             caller.context.answer_copies(),
         );
         self.aside(&caller.clone(), move || {
@@ -333,7 +330,7 @@ impl Lease for Etcd {
         let version = self.read(&caller, false).await?;
         let header = self.header(version.state.kv().revision());
         drop(version);
-        let publisher = Arc::clone(&self.api.publisher);
+        let publisher = Arc::clone(&self.replica.publisher);
         self.aside(&caller.clone(), move || {
             let version = publisher.version();
             // As in etcd, this needs the right to read all keys of all leases.

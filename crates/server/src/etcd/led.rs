@@ -14,8 +14,8 @@ use quorate_replica::Refusal;
 use tonic::Status;
 
 use super::errors;
-use crate::api::ApiState;
 use crate::http::headers::HAS_LEADER;
+use crate::replica::ReplicaHandle;
 
 /// Whether the metadata field `hasleader` asks for a leader.
 pub(super) fn is_required(headers: &HeaderMap) -> bool {
@@ -32,13 +32,13 @@ pub(super) fn refusal() -> Status {
 /// watch also once the server lags. Keep-alives still work then.
 pub(super) fn end_without_leader(
     answer: Response<Body>,
-    api: Arc<ApiState>,
+    replica: Arc<ReplicaHandle>,
     is_watch: bool,
 ) -> Response<Body> {
     let lost = async move {
         tokio::select! {
-            _ = api.contact.lost() => {}
-            () = api.contact.lagged(), if is_watch => {}
+            _ = replica.contact.lost() => {}
+            () = replica.contact.lagged(), if is_watch => {}
         }
         refusal()
     };
@@ -47,9 +47,12 @@ pub(super) fn end_without_leader(
 
 /// Ends a watch once this server is stuck. A lock's waiter would otherwise keep its place in line,
 /// and never learn that it is first.
-pub(super) fn end_when_stuck(answer: Response<Body>, api: Arc<ApiState>) -> Response<Body> {
+pub(super) fn end_when_stuck(
+    answer: Response<Body>,
+    replica: Arc<ReplicaHandle>,
+) -> Response<Body> {
     end_when(answer, async move {
-        api.contact.stuck().await;
+        replica.contact.stuck().await;
         errors::behind()
     })
 }

@@ -24,9 +24,9 @@ use quorate_types::{SessionId, SessionKey};
 use tonic::{Code, Status};
 
 use super::{Caller, Etcd, TXN_OPS_MAX, checked, convert, errors};
-use crate::api::ApiState;
 use crate::context::CallContext;
 use crate::publish::Version;
+use crate::replica::ReplicaHandle;
 
 /// A waiting call fails after this time without a leader: another server may know one.
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
@@ -117,8 +117,8 @@ fn compare(key: &Blob, target: CompareTarget) -> Compare {
 
 /// Whether a lease waits for a lock or election that this server is too far behind to grant. Keeping
 /// it alive here would hold up all waiters behind it.
-pub(crate) fn waits_in_vain(api: &ApiState, lease: SessionId) -> bool {
-    api.contact.is_stuck() && is_waiting(api.publisher.version().state.kv(), lease.0)
+pub(crate) fn waits_in_vain(replica: &ReplicaHandle, lease: SessionId) -> bool {
+    replica.contact.is_stuck() && is_waiting(replica.version().state.kv(), lease.0)
 }
 
 fn is_waiting(store: &KvStore, lease: u64) -> bool {
@@ -272,7 +272,7 @@ impl Etcd {
         let line = async {
             self.reached(place.entered).await;
             self.await_old_holders().await;
-            let mut version = self.api.publisher.version();
+            let mut version = self.replica.version();
             loop {
                 match place.standing(version.state.kv()) {
                     // Published versions are committed, so the key is really gone.
@@ -298,12 +298,12 @@ impl Etcd {
                     Standing::Behind(before) => {
                         let keys = vec![before.clone(), place.key.clone()];
                         let wait = self.waiting.for_deletion(keys);
-                        version = self.api.publisher.version();
+                        version = self.replica.version();
                         if place.standing(version.state.kv()) == Standing::Behind(before) {
                             // It would keep all that is compacted during the wait.
                             drop(version);
                             wait.woken().await;
-                            version = self.api.publisher.version();
+                            version = self.replica.version();
                         }
                     }
                 }
@@ -312,7 +312,7 @@ impl Etcd {
         tokio::select! {
             answered = line => answered,
             () = self.leaderless() => Err(Status::unavailable("etcdserver: no leader")),
-            () = self.api.contact.stuck() => Err(errors::behind()),
+            () = self.replica.contact.stuck() => Err(errors::behind()),
             () = keep => unreachable!("it is kept alive until the call ends"),
         }
     }
@@ -349,7 +349,7 @@ impl Etcd {
 
     /// Returns when this server has known no leader for [`LEADERLESS_MAX`].
     async fn leaderless(&self) {
-        let mut role = self.api.role.clone();
+        let mut role = self.replica.role.clone();
         loop {
             let lost = role.wait_for(|now| now.leader.is_none()).await.is_ok();
             if !lost {
@@ -367,7 +367,11 @@ impl Etcd {
     async fn keep_own_alive(&self, session: SessionKey) {
         for seq in 1..u64::MAX {
             tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
-            let answered = self.api.calls.ask(Call::KeepAlive { session, seq }).await;
+            let answered = self
+                .replica
+                .calls
+                .ask(Call::KeepAlive { session, seq })
+                .await;
             if !matches!(answered, Answer::KeptAlive { .. }) {
                 tracing::debug!(
                     ?session,
@@ -534,7 +538,7 @@ pub(super) fn withdrawal(key: &Blob, only_if: CompareTarget) -> KvOp {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::space::Space;
+    use crate::publish::space::Space;
 
     #[test]
     fn a_lease_waits_only_behind_an_older_key_of_its_line() {

@@ -10,10 +10,10 @@ use quorate_types::{Principal, WallTime};
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::Status;
 
-use super::token::Token;
 use super::{Caller, Etcd, errors};
-use crate::contact::Contact;
+use crate::access::token::Token;
 use crate::publish::Version;
+use crate::replica::contact::Contact;
 
 /// The user can only authenticate by certificate. etcd gives this error no code.
 fn no_password() -> Status {
@@ -37,7 +37,7 @@ impl Etcd {
     ) -> Result<pb::AuthenticateResponse, Status> {
         let newest = self.read(&own, false);
         match self
-            .api
+            .replica
             .contact
             .unless(Contact::is_unfit_for_leases, newest)
             .await
@@ -48,7 +48,7 @@ impl Etcd {
             }
             _ => {}
         }
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         // Clients take a refusal as final, and the password may be right by now.
         let answer = self.judge_login(&own, &version, name, password).await;
         let answer = answer.map_err(|_| errors::behind())?;
@@ -103,7 +103,7 @@ impl Etcd {
             let user = auth.user(&name).and_then(|_| Principal::new(&name).ok());
             let user = user.unwrap_or_else(crate::tls::anonymous);
             tracing::info!(user = user.as_str(), "a user failed to authenticate");
-            self.api
+            self.replica
                 .note_denied(&user, "a login with a wrong name or password");
             return Err(if has_no_password {
                 no_password()

@@ -50,7 +50,7 @@ fn alarm_text((kind, member): (AlarmKind, ReplicaId)) -> String {
 impl Etcd {
     /// The hash of the key space's history, and its newest revision.
     async fn hash_all(&self, caller: &Caller) -> Result<Response<(u32, u64)>, Status> {
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         self.aside(caller, move || {
             let store = version.state.kv();
             Ok(((store.hash(0), store.revision()), 0))
@@ -65,7 +65,7 @@ impl Etcd {
         revision: i64,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
         self.check_rate(caller)?;
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         let header = self.header(version.state.kv().revision());
         self.aside(caller, move || {
             let store = version.state.kv();
@@ -157,12 +157,12 @@ impl Maintenance for Etcd {
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
         self.check_known(&self.caller(&request)?)?;
-        let status = tokio::time::timeout(STATUS_TIMEOUT, self.api.calls.status())
+        let status = tokio::time::timeout(STATUS_TIMEOUT, self.replica.calls.status())
             .await
             .ok()
             .flatten()
             .ok_or_else(errors::timed_out)?;
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         let store = version.state.kv();
         let no_leader = status
             .leader
@@ -241,14 +241,14 @@ impl Maintenance for Etcd {
         let caller = self.caller(&request)?;
         self.check_admin(&caller)?;
         let to = ReplicaId(request.get_ref().target_id);
-        if self.api.role.borrow().role != Role::Leader {
+        if self.replica.role.borrow().role != Role::Leader {
             return Err(Status::failed_precondition("etcdserver: not leader"));
         }
-        self.api
+        self.replica
             .record_transfer(&caller.context, caller.sharer(), Some(to))
             .await;
         match self
-            .api
+            .replica
             .calls
             .ask(Call::TransferLeader { to: Some(to) })
             .await
@@ -258,7 +258,7 @@ impl Maintenance for Etcd {
             Answer::Unknown => return Err(errors::timed_out()),
             other => unreachable!("a transfer was answered with {other:?}"),
         }
-        let mut role = self.api.role.clone();
+        let mut role = self.replica.role.clone();
         let moved = role.wait_for(|now| now.leader == Some(to));
         match tokio::time::timeout(TRANSFER_TIMEOUT, moved).await {
             Ok(_) => Ok(Response::new(pb::MoveLeaderResponse { header: None })),

@@ -46,7 +46,7 @@ pub(super) struct Observer {
 
 impl Observer {
     pub(super) async fn new(etcd: Etcd, caller: &Caller, prefix: Blob) -> Result<Self, Status> {
-        let publisher = Arc::clone(&etcd.api.publisher);
+        let publisher = Arc::clone(&etcd.replica.publisher);
         let scan = KvOp::Range(below(&prefix));
         let is_long = (publisher.version().state.kv().read_bytes(&scan, MANY_KEYS)).is_none();
         let find = move || Leaders::new(prefix, publisher.version().state.kv());
@@ -66,7 +66,11 @@ impl Observer {
     pub(super) async fn next(&mut self) -> Result<election::LeaderResponse, Status> {
         loop {
             if let Some((revision, leader)) = self.leaders.tell.pop_front() {
-                await_memory(&self.etcd.api.calls.admission, convert::size_bytes(&leader)).await?;
+                await_memory(
+                    &self.etcd.replica.calls.admission,
+                    convert::size_bytes(&leader),
+                )
+                .await?;
                 return Ok(election::LeaderResponse {
                     header: Some(self.etcd.header(revision)),
                     kv: Some(convert::key_value(&leader)),
@@ -93,7 +97,7 @@ impl Observer {
                     // follower's first batch.
                     let prefix = self.leaders.prefix.clone();
                     self.follow = Some(self.etcd.waiting.follow(prefix));
-                    let version = self.etcd.api.publisher.version();
+                    let version = self.etcd.replica.version();
                     let missed = version.state.kv().changes(self.leaders.next);
                     let count = missed.take(CANDIDATES_MAX + 1).count();
                     drop(version);
@@ -110,25 +114,25 @@ impl Observer {
         count: usize,
         work: impl FnOnce(&mut Leaders, &KvStore) -> Result<(), KvError> + Send + 'static,
     ) -> Result<(), Status> {
-        let (api, known) = (&self.etcd.api, self.leaders.candidates.len());
-        let admission = Arc::clone(&api.calls.admission);
+        let (replica, known) = (&self.etcd.replica, self.leaders.candidates.len());
+        let admission = Arc::clone(&replica.calls.admission);
         // New candidates take memory in every observer, long after the port has admitted it.
         let entries = known + count;
         let check_memory =
             move || (admission.check(Use::Observer { entries })).map_err(errors::of_refused_stream);
         check_memory()?;
         if count < known || !self.leaders.has_more && known + count <= CANDIDATES_MAX {
-            let done = work(&mut self.leaders, api.publisher.version().state.kv());
+            let done = work(&mut self.leaders, replica.version().state.kv());
             return done.map_err(|error| errors::of_kv(&error));
         }
-        let (publisher, mut leaders) = (Arc::clone(&api.publisher), self.leaders.clone());
+        let (publisher, mut leaders) = (Arc::clone(&replica.publisher), self.leaders.clone());
         let update = move || {
             check_memory()?;
             let done = work(&mut leaders, publisher.version().state.kv());
             done.map(|()| leaders)
                 .map_err(|error| errors::of_kv(&error))
         };
-        let admission = Arc::clone(&api.calls.admission);
+        let admission = Arc::clone(&replica.calls.admission);
         let updated = read_aside(admission, self.user.clone(), Origin::SERVER, update).await;
         match updated {
             Ok(leaders) => self.leaders = leaders?,
@@ -263,8 +267,8 @@ impl Leaders {
 
 #[cfg(test)]
 mod tests {
-    use super::super::space::Space;
     use super::*;
+    use crate::publish::space::Space;
 
     /// Leaders still to be reported, as value and revision.
     fn told(leaders: &mut Leaders) -> Vec<String> {

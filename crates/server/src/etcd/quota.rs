@@ -52,14 +52,14 @@ impl Etcd {
             return Ok(());
         };
         let (found, of_keys) = {
-            let state = &self.api.publisher.version().state;
+            let state = &self.replica.version().state;
             (state.data_bytes(), state.kv().size_bytes())
         };
         if cost == 0 || found + cost as u64 <= max {
             return Ok(());
         }
         match op {
-            Some(op) => check_rights(&self.api.publisher.version().state, caller, op)?,
+            Some(op) => check_rights(&self.replica.version().state, caller, op)?,
             None => self.check_known(caller)?,
         }
         // Room that znodes take comes back without a person, so that needs no alarm.
@@ -74,17 +74,17 @@ impl Etcd {
 
     async fn raise_no_space(&self, caller: &Caller, found: u64) {
         let _turn = self.quota.raising.lock().await;
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         if version.state.is_alarmed(AlarmKind::NoSpace) {
             return;
         }
         tracing::warn!(found, "the key space is full; raising the alarm NOSPACE");
         let command = Command::Alarm {
             action: AlarmAction::Raise,
-            member: self.api.own,
+            member: self.replica.own,
             kind: AlarmKind::NoSpace,
         };
-        if !self.api.propose_own(&caller.context, command).await {
+        if !self.replica.propose_own(&caller.context, command).await {
             tracing::warn!("could not raise the alarm NOSPACE; the next refused write tries again");
         }
     }

@@ -104,15 +104,15 @@ impl Etcd {
         if matches!(op, KvOp::Put(put) if !put.prev_kv) {
             return Ok(None);
         }
-        let admission = &self.api.calls.admission;
+        let admission = &self.replica.calls.admission;
         let room = admission.memory.ledger().room(Work::Write);
-        let quick = quick_estimate(self.api.publisher.version().state.kv(), op, room);
+        let quick = quick_estimate(self.replica.version().state.kv(), op, room);
         let bytes = match quick {
             Some(bytes) => bytes,
             None => {
-                let (api, sender, op) = (self.api.clone(), caller.clone(), op.clone());
+                let (replica, sender, op) = (self.replica.clone(), caller.clone(), op.clone());
                 let measured = self.aside(caller, move || {
-                    let version = api.publisher.version();
+                    let version = replica.version();
                     // Apply checks it too, but while other writes wait.
                     if let Err(rejection) = version.state.kv().check_effort(&op) {
                         check_rights(&version.state, &sender, &op)?;
@@ -133,7 +133,16 @@ impl Etcd {
         // Each server may admit such a write at once, and all build each answer.
         let bytes = match only_deletes(op) || bytes <= BULK_ANSWER_BYTES {
             true => bytes,
-            false => bytes * self.api.membership.borrow().configuration.voters().len(),
+            false => {
+                bytes
+                    * self
+                        .replica
+                        .membership
+                        .borrow()
+                        .configuration
+                        .voters()
+                        .len()
+            }
         };
         check_room(bytes, room)?;
         // Small deletions are the way out of a shortage.
@@ -154,7 +163,7 @@ impl Etcd {
         let needed = reply.memory_bytes() * caller.context.answer_copies();
         let rest = needed.saturating_sub(reserved.map_or(0, Counted::bytes));
         // Any other code would tell the client that nothing was applied.
-        (self.api.calls.admission.reserve(Use::Reservation(rest))).map_err(|_| {
+        (self.replica.calls.admission.reserve(Use::Reservation(rest))).map_err(|_| {
             Status::unavailable(format!(
                 "quorate: the write was applied, but this server lacks the {} KiB of memory for \
                  its answer; read the keys in a request of their own",
@@ -165,10 +174,10 @@ impl Etcd {
 
     /// A deletion takes memory until it is compacted.
     fn check_uncompacted(&self, bytes: usize) -> Result<(), Status> {
-        if self.api.calls.admission.memory.allows(Use::Deletions) {
+        if self.replica.calls.admission.memory.allows(Use::Deletions) {
             return Ok(());
         }
-        let compacted = self.api.publisher.version().state.kv().compacted();
+        let compacted = self.replica.version().state.kv().compacted();
         let mut deleted = self.deleted.lock().expect("nothing panics under it");
         let before = if deleted.0 == compacted { deleted.1 } else { 0 };
         *deleted = (compacted, before + bytes as u64);

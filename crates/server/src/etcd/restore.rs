@@ -17,7 +17,7 @@ pub(super) struct RestoreWait(OnceLock<Instant>);
 impl Etcd {
     /// How long the wait still lasted at the last entry.
     pub(super) fn restore_wait_ms(&self) -> u64 {
-        let state = &self.api.publisher.version().state;
+        let state = &self.replica.version().state;
         state
             .groups()
             .granting_from()
@@ -28,7 +28,7 @@ impl Etcd {
     pub(super) async fn await_old_holders(&self) {
         if self.restore_wait_ms() > 0 {
             // A restarted server may show a wait that ended long ago.
-            let _ = self.api.contact.caught_up().await;
+            let _ = self.replica.contact.caught_up().await;
         }
         let left_ms = self.restore_wait_ms();
         if left_ms > 0 {

@@ -299,8 +299,8 @@ impl Drop for Follow {
 mod tests {
     use std::time::Duration;
 
-    use super::super::space::{Space, delete, put};
     use super::*;
+    use crate::publish::space::{Space, delete, put};
 
     const PATIENCE: Duration = Duration::from_secs(20);
 

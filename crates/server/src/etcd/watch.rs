@@ -21,9 +21,9 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Status, Streaming};
 
 use super::{Etcd, convert, errors};
+use crate::etcd::kv_hub::KvStream;
+use crate::etcd::kv_hub::reader::KvReader;
 use crate::http::meter::Meter;
-use crate::publish::kv_hub::KvStream;
-use crate::publish::kv_hub::reader::KvReader;
 
 use crate::context::CallContext;
 use answer::Answer;
@@ -39,7 +39,7 @@ impl Etcd {
         let head = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
         let user = (self.caller(&head)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
-        let (stream, reader) = self.api.kv_hub.open(&context, user);
+        let (stream, reader) = self.kv_hub.open(&context, user);
         let etcd = self.clone();
         let hearing = async move {
             tokio::select! {
@@ -127,7 +127,9 @@ impl Etcd {
             match union {
                 Some(pb::watch_request::RequestUnion::CreateRequest(create)) => {
                     let siblings = stream.watch_count();
-                    if let Err(refusal) = self.api.calls.admission.check(Use::Watch { siblings }) {
+                    if let Err(refusal) =
+                        self.replica.calls.admission.check(Use::Watch { siblings })
+                    {
                         return errors::of_refused_stream(refusal);
                     }
                     let spec = spec(&create);
@@ -154,7 +156,7 @@ impl Etcd {
 
     fn may_watch(&self, head: &Request<()>, range: &KeyRange) -> Result<(), Status> {
         let caller = self.caller(head)?;
-        let version = self.api.publisher.version();
+        let version = self.replica.version();
         let checked = caller.check(version.state.auth(), |auth, user| {
             auth.check_range(user, range)
         });
@@ -163,14 +165,15 @@ impl Etcd {
                 .as_ref()
                 .is_err_and(|it| it.code() == Code::PermissionDenied)
         {
-            self.api.note_denied(&caller.principal, "a watch of keys");
+            self.replica
+                .note_denied(&caller.principal, "a watch of keys");
         }
         checked
     }
 
     /// Makes periodic progress notices due.
     async fn tick_watches(&self, stream: &KvStream) -> Status {
-        let interval = self.api.kv_hub.progress_interval();
+        let interval = self.kv_hub.progress_interval();
         loop {
             // Random delay, so that a restarted server does not notify all streams at once.
             let tenth = u64::try_from(interval.as_millis() / 10).unwrap_or(0);
@@ -220,7 +223,7 @@ impl Etcd {
                 revision,
                 fragment,
             } => {
-                self.api
+                self.replica
                     .metrics
                     .kv_watch_events
                     .increment(events.len() as u64);

@@ -7,10 +7,9 @@ use quorate_types::{
 };
 
 use super::diagnosis::{Diagnosis, Evidence, Loss, Silence};
-use super::interruptions::serves_without_agent;
 use super::outages::{self, Handover, Knowledge, Measured, leads, time_of};
-use super::{Failovers, lock};
-use crate::api::ApiState;
+use super::{Failovers, History, lock};
+use crate::publish::serves_without_agent;
 use crate::traces::Span;
 
 /// A planned change of leader is an outage if it takes longer than this, and than the TTL.
@@ -41,9 +40,9 @@ pub(super) struct Failover {
 
 impl Failover {
     /// Takes up an outage from its first record. It has no groups yet.
-    pub(super) fn resumed(api: &ApiState, first: &Outage) -> Self {
+    pub(super) fn resumed(history: &History, first: &Outage) -> Self {
         Self {
-            span: outages::root_span(api, first.trace, first.id),
+            span: outages::root_span(history, first.trace, first.id),
             node: first.node.clone(),
             loss: Loss {
                 at_ms: first.began_ms.0,
@@ -57,7 +56,7 @@ impl Failover {
             open: 0,
             abandoned: 0,
             closed: Failovers::default(),
-            diagnosis: Some((first.into(), Knowledge::of_log(api))),
+            diagnosis: Some((first.into(), Knowledge::of_log(history))),
             has_first_record: true,
             has_served_on: false,
         }
@@ -112,8 +111,7 @@ impl Failover {
         })
     }
 
-    pub(super) fn diagnose(&mut self, api: &ApiState, id: OutageId) {
-        let history = &api.history;
+    pub(super) fn diagnose(&mut self, history: &History, id: OutageId) {
         let silence = id
             .session
             .and_then(|id| lock(&history.silences).get(&id).copied());
@@ -131,14 +129,14 @@ impl Failover {
         let knowledge = match self.loss.relevant(&evidence) {
             Some(Silence::Open { .. }) => Knowledge::FirstHand,
             Some(Silence::Closed { .. }) => Knowledge::ClosedStream,
-            None => Knowledge::of_log(api),
+            None => Knowledge::of_log(history),
         };
         let diagnosis = self.loss.diagnose(&evidence);
         if let Some((session, outage)) = id.session.zip(self.outage(id, &diagnosis, 0)) {
-            super::sessions::note_unhealthy_release(api, session, &self.loss, &outage);
-            if self.loss.ending == Cause::Expired && leads(api) {
+            super::sessions::note_unhealthy_release(history, session, &self.loss, &outage);
+            if self.loss.ending == Cause::Expired && leads(history) {
                 let times = [outage.began_ms.0, self.loss.at_ms].map(time_of);
-                let traces = &api.calls.traces;
+                let traces = &history.replica.calls.traces;
                 traces.send(traces.child(self.span).finish("expiry", times, Vec::new()));
             }
         }
@@ -160,15 +158,14 @@ impl Failover {
     }
 
     /// Passes on a first record of a diagnosed outage that goes on, once it is due.
-    pub(super) fn share(&mut self, api: &ApiState, id: OutageId, now_ms: u64) {
+    pub(super) fn share(&mut self, history: &History, id: OutageId, now_ms: u64) {
         let Some((diagnosis, knowledge)) = &self.diagnosis else {
             return;
         };
         let is_due = self.open > 0 && self.loss.at_ms + FIRST_RECORD_MS <= now_ms;
         if is_due && let Some(outage) = self.outage(id, diagnosis, now_ms) {
             self.has_first_record = true;
-            api.history
-                .enqueue(id, Measured::Outage(outage.into()), *knowledge);
+            history.enqueue(id, Measured::Outage(outage.into()), *knowledge);
         }
     }
 
@@ -190,7 +187,7 @@ impl Failover {
     }
 
     /// Passes on a failover that has its diagnosis, and no gap left.
-    pub(super) fn finish(mut self, api: &ApiState, id: OutageId) {
+    pub(super) fn finish(mut self, history: &History, id: OutageId) {
         let (diagnosis, knowledge) = self.diagnosis.take().expect("it was diagnosed");
         let (measured, knowledge) = match (self.outage(id, &diagnosis, 0), diagnosis) {
             (Some(outage), _) => (Measured::Outage(outage.into()), knowledge),
@@ -200,8 +197,8 @@ impl Failover {
                 Knowledge::Leader,
             ),
         };
-        if !outages::is_recorded(&api.publisher.version().state, id) {
-            api.history.enqueue(id, measured, knowledge);
+        if !outages::is_recorded(&history.replica.version().state, id) {
+            history.enqueue(id, measured, knowledge);
         }
     }
 }

@@ -2,7 +2,7 @@
 //! known by their histories. `date` turns cluster time into Unix milliseconds.
 
 use quorate_coord::{Group, PastTenure, State};
-use quorate_types::{Cause, ClusterTime, FencingToken, Outage, OutageCause, Phase, SessionId};
+use quorate_types::{Cause, ClusterTime, FencingToken, Outage, OutageCause};
 
 /// How far the date of a change may be from that of its outage.
 const DATING_MS: u64 = 1_000;
@@ -62,19 +62,4 @@ pub(crate) fn left_by_a_crash(state: &State) -> impl Iterator<Item = &Group> {
         let is_last = group.history.last()?.token == *token;
         (is_last && group.contenders.is_empty() && group.tenure.is_none()).then_some(group)
     })
-}
-
-/// Whether a database's primary goes on although its agent's session has expired. Its healthy
-/// replicas then answer no poll.
-pub(crate) fn serves_without_agent(state: &State, group: &Group) -> bool {
-    let is_healthy = |id: &SessionId| {
-        let node = state.session(*id).and_then(|session| session.node.as_ref());
-        node.is_some_and(|node| state.nodes().outage_of(node).is_none())
-    };
-    let last_led = (group.history.iter()).rfind(|past| past.activated_at.is_some());
-    (group.spec.is_database() && group.phase == Phase::Polling)
-        && last_led.is_some_and(|past| past.cause == Cause::Expired)
-        && group.tenure.as_ref().is_some_and(|poll| {
-            poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)
-        })
 }

@@ -13,7 +13,6 @@ use tokio::time::{Instant, sleep};
 
 use super::diagnosis::Trouble;
 use super::{Failovers, History, lock};
-use crate::api::ApiState;
 use crate::clock;
 use crate::context::CallContext;
 use crate::traces::Span;
@@ -37,8 +36,8 @@ pub(super) enum Knowledge {
 }
 
 impl Knowledge {
-    pub(super) fn of_log(api: &ApiState) -> Self {
-        match leads(api) {
+    pub(super) fn of_log(history: &History) -> Self {
+        match leads(history) {
             true => Self::Leader,
             false => Self::Follower,
         }
@@ -111,19 +110,19 @@ impl Queue {
     }
 }
 
-pub(super) fn leads(api: &ApiState) -> bool {
-    api.role.borrow().leader == Some(api.own)
+pub(super) fn leads(history: &History) -> bool {
+    history.replica.role.borrow().leader == Some(history.replica.own)
 }
 
 /// For an entry without a trace. All servers must make up the same id.
-pub(super) fn made_up_trace(api: &ApiState, index: LogIndex) -> TraceId {
-    TraceId(fastrand::Rng::with_seed(api.cluster.0 ^ index.0).u128(1..))
+pub(super) fn made_up_trace(history: &History, index: LogIndex) -> TraceId {
+    TraceId(fastrand::Rng::with_seed(history.replica.cluster.0 ^ index.0).u128(1..))
 }
 
 /// The span of a failover or handover, with an id that all servers agree on.
-pub(super) fn root_span(api: &ApiState, trace: TraceId, id: OutageId) -> Span {
+pub(super) fn root_span(history: &History, trace: TraceId, id: OutageId) -> Span {
     let seed = id.index.0.rotate_left(32) ^ id.session.map_or(0, |session| session.0);
-    api.calls.traces.root(trace).seeded(seed)
+    history.replica.calls.traces.root(trace).seeded(seed)
 }
 
 pub(super) fn time_of(unix_ms: u64) -> SystemTime {
@@ -131,30 +130,28 @@ pub(super) fn time_of(unix_ms: u64) -> SystemTime {
 }
 
 /// Counts an outage that some server has recorded.
-pub(super) fn on_recorded(api: &ApiState, outage: &Outage) {
-    lock(&api.history.queue).remove(outage.id, outage.is_over);
+pub(super) fn on_recorded(history: &History, outage: &Outage) {
+    lock(&history.queue).remove(outage.id, outage.is_over);
     if !outage.is_over {
         return;
     }
-    api.history.has_news.store(true, Ordering::Relaxed);
+    history.has_news.store(true, Ordering::Relaxed);
     let length = Duration::from_millis(outage.length_ms());
     let ended_ms = (outage.began_ms.0).saturating_add(outage.length_ms());
-    lock(&api.history.events)
-        .hour_of(ended_ms)
-        .add_outage(outage);
-    api.metrics.count_outage(outage.cause, length);
+    lock(&history.events).hour_of(ended_ms).add_outage(outage);
+    history.replica.metrics.count_outage(outage.cause, length);
     if outage.groups > 0 {
-        api.metrics.failover_seconds.record(length);
+        history.replica.metrics.failover_seconds.record(length);
     }
-    if leads(api) {
+    if leads(history) {
         let (cause, ms) = (outage.cause.name(), outage.length_ms());
         let what = quorate_text::describe_outage(outage);
         tracing::info!(trace_id = %outage.trace, cause, groups = outage.groups, ms, "outage: {what}");
-        send_span(api, outage);
+        send_span(history, outage);
     }
 }
 
-fn send_span(api: &ApiState, outage: &Outage) {
+fn send_span(history: &History, outage: &Outage) {
     let mut attributes = vec![
         KeyValue::new("quorate.outage.cause", outage.cause.name()),
         KeyValue::new("quorate.groups", outage.groups.cast_signed()),
@@ -168,15 +165,16 @@ fn send_span(api: &ApiState, outage: &Outage) {
     // The servers are down for a while before the first lease lapses.
     let end_ms = outage.began_ms.0 + outage.length_ms().max(outage.servers_down_ms);
     let times = [end_ms - outage.length_ms(), end_ms].map(time_of);
-    let mut span = root_span(api, outage.trace, outage.id).finish("failover", times, attributes);
+    let mut span =
+        root_span(history, outage.trace, outage.id).finish("failover", times, attributes);
     if outage.groups_unled > 0 {
         let why = format!("{} groups have no leader", outage.groups_unled);
         span.status = opentelemetry::trace::Status::error(why);
     }
-    api.calls.traces.send(span);
+    history.replica.calls.traces.send(span);
 }
 
-fn on_handover(api: &ApiState, handover: Handover) {
+fn on_handover(history: &History, handover: Handover) {
     let Handover {
         span,
         node,
@@ -184,12 +182,9 @@ fn on_handover(api: &ApiState, handover: Handover) {
         groups,
     } = handover;
     let end_ms = began_ms + groups.leaderless_ms_max;
-    api.history.has_news.store(true, Ordering::Relaxed);
-    lock(&api.history.events)
-        .hour_of(end_ms)
-        .handovers
-        .add(groups);
-    if leads(api) {
+    history.has_news.store(true, Ordering::Relaxed);
+    lock(&history.events).hour_of(end_ms).handovers.add(groups);
+    if leads(history) {
         let node = String::from_iter(node.iter().map(NodeName::as_str));
         // Handovers are routine, and a rebalance makes thousands.
         tracing::debug!(trace_id = %span.trace, node, groups = groups.count, "a handover has ended");
@@ -198,7 +193,7 @@ fn on_handover(api: &ApiState, handover: Handover) {
             KeyValue::new("quorate.groups", groups.count.cast_signed()),
         ];
         let times = [began_ms, end_ms].map(time_of);
-        (api.calls.traces).send(span.finish("handover", times, attributes));
+        (history.replica.calls.traces).send(span.finish("handover", times, attributes));
     }
 }
 
@@ -239,12 +234,12 @@ fn without_failover(state: &State, node: &NodeName, trouble: &Trouble) -> Option
 }
 
 /// A node's trouble is over.
-pub(super) fn on_recovery(api: &ApiState, state: &State, node: &NodeName, trouble: &Trouble) {
-    if let Some(mut outage) = without_failover(state, node, trouble).filter(|_| leads(api)) {
+pub(super) fn on_recovery(history: &History, state: &State, node: &NodeName, trouble: &Trouble) {
+    if let Some(mut outage) = without_failover(state, node, trouble).filter(|_| leads(history)) {
         // One tenure can have several outages, so its token is no unique id.
         outage.id.index = state.applied().0;
-        outage.trace = made_up_trace(api, outage.id.index);
-        (api.history).enqueue(
+        outage.trace = made_up_trace(history, outage.id.index);
+        history.enqueue(
             outage.id,
             Measured::Outage(outage.into()),
             Knowledge::FirstHand,
@@ -308,11 +303,15 @@ pub(super) fn is_recorded(state: &State, id: OutageId) -> bool {
     (state.record().outages().iter()).any(|outage| outage.id == id && outage.is_over)
 }
 
-async fn record(api: &ApiState, outages: Vec<Outage>) {
+async fn record(history: &History, outages: Vec<Outage>) {
     let ids = Vec::from_iter(outages.iter().map(|outage| (outage.id, outage.is_over)));
     let command = Command::Audit(AuditCommand::Outages(outages));
-    if api.propose_own(&CallContext::NONE, command).await {
-        let mut queue = lock(&api.history.queue);
+    if history
+        .replica
+        .propose_own(&CallContext::NONE, command)
+        .await
+    {
+        let mut queue = lock(&history.queue);
         ids.into_iter()
             .for_each(|(id, is_over)| queue.remove(id, is_over));
     } else {
@@ -320,17 +319,17 @@ async fn record(api: &ApiState, outages: Vec<Outage>) {
     }
 }
 
-pub(super) async fn record_forever(api: Arc<ApiState>) {
+pub(super) async fn record_forever(history: Arc<History>) {
     loop {
-        let (handovers, outages) = lock(&api.history.queue).due();
+        let (handovers, outages) = lock(&history.queue).due();
         for handover in handovers {
-            on_handover(&api, handover);
+            on_handover(&history, handover);
         }
-        let is_idle = lock(&api.history.queue).waiting.is_empty();
+        let is_idle = lock(&history.queue).waiting.is_empty();
         match (outages.is_empty(), is_idle) {
-            (false, _) => record(&api, outages).await,
+            (false, _) => record(&history, outages).await,
             (true, false) => sleep(CHECK_INTERVAL).await,
-            (true, true) => api.history.queued.notified().await,
+            (true, true) => history.queued.notified().await,
         }
     }
 }

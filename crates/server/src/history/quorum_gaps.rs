@@ -13,7 +13,6 @@ use tokio::time::sleep;
 use super::diagnosis::expired_within_ms;
 use super::outages::{Knowledge, Measured};
 use super::{History, lock, outages};
-use crate::api::ApiState;
 use crate::clock;
 use crate::context::CallContext;
 
@@ -113,24 +112,27 @@ impl Gaps {
     }
 }
 
-async fn announce(api: &ApiState, after_ms: u64) -> bool {
+async fn announce(history: &History, after_ms: u64) -> bool {
     let command = Command::Audit(AuditCommand::QuorumRegained { after_ms });
-    api.propose_own(&CallContext::NONE, command).await
+    history
+        .replica
+        .propose_own(&CallContext::NONE, command)
+        .await
 }
 
 /// This server has given up on its leader, usually after an election timeout.
-pub(crate) fn on_leader_lost(api: &ApiState) {
-    let silent_ms = api.timing.detection_min.as_millis() as u64;
-    lock(&api.history.gaps).leader_lost_ms = Some(clock::wall().0.saturating_sub(silent_ms));
+pub(crate) fn on_leader_lost(history: &History) {
+    let silent_ms = history.timing.detection_min.as_millis() as u64;
+    lock(&history.gaps).leader_lost_ms = Some(clock::wall().0.saturating_sub(silent_ms));
 }
 
 /// A quorum has confirmed a read, and this server has applied all entries before it.
-pub(crate) fn on_quorum_confirmed(api: &Arc<ApiState>) {
+pub(crate) fn on_quorum_confirmed(history: &Arc<History>) {
     let now_ms = clock::wall().0;
-    let gap_ms = lock(&api.history.gaps).confirm(now_ms);
-    History::stamp_file(&api.history);
+    let gap_ms = lock(&history.gaps).confirm(now_ms);
+    history.stamp_file();
     if let Some(length_ms) = gap_ms {
-        let state = &api.publisher.version().state;
+        let state = &history.replica.version().state;
         let gap = Gap {
             id: OutageId {
                 index: state.applied().0,
@@ -140,15 +142,15 @@ pub(crate) fn on_quorum_confirmed(api: &Arc<ApiState>) {
             length_ms,
             ended_at: state.cluster_time(),
         };
-        tokio::spawn(settle(Arc::clone(api), gap));
+        tokio::spawn(settle(Arc::clone(history), gap));
     }
 }
 
-pub(super) fn on_announcement(api: &Arc<ApiState>, index: LogIndex, announced_ms: u64) {
-    let correction = lock(&api.history.gaps).correct(index, announced_ms, clock::wall().0);
+pub(super) fn on_announcement(history: &Arc<History>, index: LogIndex, announced_ms: u64) {
+    let correction = lock(&history.gaps).correct(index, announced_ms, clock::wall().0);
     if let Some(own_ms) = correction {
-        let api = Arc::clone(api);
-        tokio::spawn(async move { announce(&api, own_ms).await });
+        let history = Arc::clone(history);
+        tokio::spawn(async move { announce(&history, own_ms).await });
     }
 }
 
@@ -163,13 +165,13 @@ struct Gap {
 
 /// Waits until a leader has announced this gap, and says how much this server knows of it. `None`
 /// if none does, so that only this server was away.
-async fn await_announcement(api: &ApiState, gap: &Gap) -> Option<Knowledge> {
+async fn await_announcement(history: &History, gap: &Gap) -> Option<Knowledge> {
     for _ in 0..ANNOUNCEMENT_TRIES {
         sleep(CATCH_UP_TIME).await;
-        if gap.exchange(api).is_some() {
+        if gap.exchange(history).is_some() {
             return Some(Knowledge::Follower);
         }
-        if outages::leads(api) && announce(api, gap.length_ms).await {
+        if outages::leads(history) && announce(history, gap.length_ms).await {
             return Some(Knowledge::FirstHand);
         }
     }
@@ -177,37 +179,37 @@ async fn await_announcement(api: &ApiState, gap: &Gap) -> Option<Knowledge> {
 }
 
 /// Shortens a gap to what all servers agree on. `None` if that is no outage.
-async fn agree_on(api: &ApiState, gap: &mut Gap) -> Option<Knowledge> {
-    let knowledge = await_announcement(api, gap).await?;
+async fn agree_on(history: &History, gap: &mut Gap) -> Option<Knowledge> {
+    let knowledge = await_announcement(history, gap).await?;
     sleep(CORRECTION_TIME).await;
-    if let Some(exchange) = gap.exchange(api) {
+    if let Some(exchange) = gap.exchange(history) {
         (gap.id.index, gap.length_ms) = (exchange.index, gap.length_ms.min(exchange.shortest_ms));
     }
     if gap.length_ms < GAP_MS_MIN {
         return None;
     }
-    lock(&api.history.gaps).last_outage = Some([gap.end_ms - gap.length_ms, gap.end_ms]);
+    lock(&history.gaps).last_outage = Some([gap.end_ms - gap.length_ms, gap.end_ms]);
     Some(knowledge)
 }
 
 /// Every server with a gap measures it, in case the leader does not last.
-async fn settle(api: Arc<ApiState>, mut gap: Gap) {
-    let knowledge = agree_on(&api, &mut gap).await;
-    lock(&api.history.gaps).unsettled -= 1;
+async fn settle(history: Arc<History>, mut gap: Gap) {
+    let knowledge = agree_on(&history, &mut gap).await;
+    lock(&history.gaps).unsettled -= 1;
     let Some(knowledge) = knowledge else {
         return;
     };
     // A node that does not come back expires, and has an outage of its own.
-    let expired_ms = gap.end_ms + expiry_wait_ms(&api.publisher.version().state);
+    let expired_ms = gap.end_ms + expiry_wait_ms(&history.replica.version().state);
     sleep(Duration::from_millis(
         expired_ms.saturating_sub(clock::wall().0),
     ))
     .await;
     // It looks at every group.
     tokio::task::spawn_blocking(move || {
-        if !outages::is_recorded(&api.publisher.version().state, gap.id) {
-            let measured = Measured::Outage(gap.outage(&api).into());
-            api.history.enqueue(gap.id, measured, knowledge);
+        if !outages::is_recorded(&history.replica.version().state, gap.id) {
+            let measured = Measured::Outage(gap.outage(&history).into());
+            history.enqueue(gap.id, measured, knowledge);
         }
     });
 }
@@ -231,13 +233,13 @@ struct Lapse {
 }
 
 impl Gap {
-    fn exchange(&self, api: &ApiState) -> Option<Exchange> {
-        let last = lock(&api.history.gaps).exchange;
+    fn exchange(&self, history: &History) -> Option<Exchange> {
+        let last = lock(&history.gaps).exchange;
         last.filter(|exchange| exchange.at_ms + HALF_INTERVAL_MS >= self.end_ms)
     }
 
-    fn outage(&self, api: &ApiState) -> Outage {
-        let version = api.publisher.version();
+    fn outage(&self, history: &History) -> Outage {
+        let version = history.replica.version();
         let mut outage = Outage {
             id: self.id,
             is_over: true,
@@ -252,10 +254,10 @@ impl Gap {
             leaderless_ms: 0,
             leaderless_ms_max: 0,
             tenures: Vec::new(),
-            trace: outages::made_up_trace(api, self.id.index),
+            trace: outages::made_up_trace(history, self.id.index),
         };
         let now_ms = clock::wall().0;
-        let after_ms = |at| (api.history.unix_ms(&version, at, now_ms)).saturating_sub(self.end_ms);
+        let after_ms = |at| (history.unix_ms(&version, at, now_ms)).saturating_sub(self.end_ms);
         for group in version.state.groups().iter() {
             let Some(lapse) = self.lapse_of(&version.state, group, after_ms) else {
                 continue;

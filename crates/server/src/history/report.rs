@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_consensus::Shape;
 use quorate_types::{
     Action, Cause, NodeName, Outage, OutageCause, Principal, ReplicaId, SessionId,
 };
-use quorate_wire::api::{ApiError, QuorumShape};
+use quorate_wire::api::ApiError;
 use serde::{Deserialize, Serialize};
 
-use super::{HOUR_MS, Happening, lock};
-use crate::api::ApiState;
+use super::{HOUR_MS, Happening, History, lock};
 use crate::config::AutoCompaction;
 
 /// The most outages in a report.
@@ -280,24 +280,19 @@ pub(super) fn buckets_of(metrics: &str, histogram: &str) -> Buckets {
     metrics.lines().filter_map(bucket).collect()
 }
 
-impl ApiState {
-    pub(crate) fn history_report(
-        &self,
-        caller: &Principal,
-        since_ms: u64,
-    ) -> Result<Report, ApiError> {
+impl History {
+    pub(crate) fn report(&self, caller: &Principal, since_ms: u64) -> Result<Report, ApiError> {
         crate::access::allow(
-            &self.publisher.version().state,
+            &self.replica.version().state,
             caller,
             Action::View,
             Some(""),
         )?;
-        let version = self.publisher.version();
-        let unfinished = self.history.unfinished_outages(&version.state);
-        let mut events = lock(&self.history.events).clone();
+        let version = self.replica.version();
+        let unfinished = self.unfinished_outages(&version.state);
+        let mut events = lock(&self.events).clone();
         (unfinished.iter()).for_each(|outage| events.this_hour().add_outage(outage));
         let recorded = self
-            .history
             .recorded_outages(&version.state, &unfinished)
             .into_iter();
         let mut outages = Vec::from_iter(recorded.map(Arc::unwrap_or_clone).chain(unfinished));
@@ -312,20 +307,20 @@ impl ApiState {
         events.expiries.retain(|it| it.at_ms >= since_ms);
         events.late_keep_alives.retain(|it| it.at_ms >= since_ms);
         events.lost_elections.retain(|it| it.at_ms >= since_ms);
-        let mut samples = Vec::from_iter(lock(&self.history.samples).iter().map(|it| it.1));
+        let mut samples = Vec::from_iter(lock(&self.samples).iter().map(|it| it.1));
         samples.retain(|it| it.at_ms >= since_ms);
         samples.push(super::sampler::sample(self));
         Ok(Report {
-            server: self.name.clone(),
-            id: self.own,
+            server: self.replica.name.clone(),
+            id: self.replica.own,
             events,
             outages,
             samples,
-            quota_bytes: self.history.quota_bytes,
-            compacts: self.history.compaction != AutoCompaction::Off,
+            quota_bytes: self.quota_bytes,
+            compacts: self.compaction != AutoCompaction::Off,
             retention_ms: self.retention().map(|it| it.as_millis() as u64),
             is_full: self
-                .publisher
+                .replica
                 .version()
                 .state
                 .is_alarmed(quorate_coord::AlarmKind::NoSpace),
@@ -337,8 +332,13 @@ impl ApiState {
             syncs: self.syncs_since(since_ms),
             vital_regions: self.vital_regions(),
             has_flexible_quorums: matches!(
-                crate::api::shape_of(&self.membership.borrow().configuration),
-                QuorumShape::Flexible { .. }
+                self.replica
+                    .membership
+                    .borrow()
+                    .configuration
+                    .incoming
+                    .shape,
+                Shape::Flexible { .. }
             ),
             region_voters: self.region_voters(),
             has_one_zone_with_state: self.has_one_zone_with_state(),
@@ -346,12 +346,12 @@ impl ApiState {
     }
 
     fn retention(&self) -> Option<Duration> {
-        match self.history.compaction {
+        match self.compaction {
             AutoCompaction::Off => None,
             AutoCompaction::Period(period) => Some(period),
             AutoCompaction::Revisions(kept) => {
-                let version = self.publisher.version();
-                let (kv, quota) = (version.state.kv(), self.history.quota_bytes);
+                let version = self.replica.version();
+                let (kv, quota) = (version.state.kv(), self.quota_bytes);
                 if kv.revision() > kept {
                     return Some(crate::etcd::COUNT_INTERVAL);
                 }
@@ -363,8 +363,8 @@ impl ApiState {
     }
 
     fn syncs_since(&self, since_ms: u64) -> Buckets {
-        let mut buckets = sync_buckets(&self.metrics.render());
-        let minutes = lock(&self.history.syncs);
+        let mut buckets = sync_buckets(&self.replica.metrics.render());
+        let minutes = lock(&self.syncs);
         let before = minutes
             .iter()
             .rfind(|it| it.0 <= since_ms)
@@ -376,7 +376,7 @@ impl ApiState {
     }
 
     fn region_voters(&self) -> [usize; 2] {
-        let known = self.membership.borrow().clone();
+        let known = self.replica.membership.borrow().clone();
         let (voters, mut counts) = (known.configuration.voters(), BTreeMap::new());
         for (_, member) in known.members().iter().filter(|it| voters.contains(it.0)) {
             *counts.entry(&member.region).or_insert(0) += 1;
@@ -386,7 +386,7 @@ impl ApiState {
     }
 
     fn has_one_zone_with_state(&self) -> bool {
-        let known = self.membership.borrow().clone();
+        let known = self.replica.membership.borrow().clone();
         let voters = known.configuration.voters();
         let (witnesses, full): (Vec<_>, Vec<_>) = (known.members().iter())
             .filter(|it| voters.contains(it.0))
@@ -395,7 +395,7 @@ impl ApiState {
     }
 
     fn vital_regions(&self) -> BTreeSet<String> {
-        let known = self.membership.borrow().clone();
+        let known = self.replica.membership.borrow().clone();
         let (configuration, members) = (&known.configuration, known.members());
         let is_vital = |region: &String| {
             let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);

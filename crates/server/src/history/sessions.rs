@@ -7,8 +7,7 @@ use quorate_types::{Cause, NodeAdmission, NodeName, Outage, OutageCause, Session
 
 use super::diagnosis::Loss;
 use super::tracker::Moment;
-use super::{Expiry, lock, outages};
-use crate::api::ApiState;
+use super::{Expiry, History, lock, outages};
 use crate::clock;
 
 struct NodeSession {
@@ -52,7 +51,7 @@ impl NodeSessions {
         let Some((id, session)) = session_of(at.state, name) else {
             return;
         };
-        let (admission, history) = (session.admission, &at.api.history);
+        let (admission, history) = (session.admission, at.history);
         let what = match (self.0.insert(id, session), admission) {
             (None, _) => {
                 if let Some(last) = lock(&history.events).expiry_of_node(name) {
@@ -86,14 +85,15 @@ impl NodeSessions {
             Cause::Closed => "it closed its session",
             _ => "its session was revoked",
         };
-        (at.api.history).note_node(&node, what.to_owned(), cause != Cause::Closed);
+        at.history
+            .note_node(&node, what.to_owned(), cause != Cause::Closed);
         if cause != Cause::Expired {
             return;
         }
-        if outages::leads(at.api) {
+        if outages::leads(at.history) {
             tracing::info!(trace_id = %at.entry.trace, %node, ttl_ms, groups, "a node's session has expired");
         }
-        let mut events = lock(&at.api.history.events);
+        let mut events = lock(&at.history.events);
         let expiry = Expiry {
             at_ms: at.now_ms,
             // After an older silence, the session went on through another server.
@@ -117,7 +117,7 @@ impl NodeSessions {
 /// An agent releases the tenure of a database that hangs or has crashed, so no session expires.
 /// Advice counts that like an expiry.
 pub(super) fn note_unhealthy_release(
-    api: &ApiState,
+    history: &History,
     session: SessionId,
     loss: &Loss,
     outage: &Outage,
@@ -131,9 +131,9 @@ pub(super) fn note_unhealthy_release(
     let Some(node) = (outage.node.clone()).filter(|_| is_unhealthy && is_release) else {
         return;
     };
-    let current = session_of(&api.publisher.version().state, &node);
+    let current = session_of(&history.replica.version().state, &node);
     let is_back = current.is_some_and(|(id, _)| id != session);
-    let mut events = lock(&api.history.events);
+    let mut events = lock(&history.events);
     if events.expiry_of_session(session).is_none() {
         events.push_expiry(Expiry {
             at_ms: loss.at_ms,

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::diagnosis::{Crash, Trouble};
 use super::{EVENTS_MAX, History, lock, outages, push_bounded};
-use crate::api::ApiState;
 use crate::clock;
+use crate::warnings::ServerWarnings;
 
 /// The least pause between two looks at the agents.
 const HEALTH_INTERVAL: Duration = Duration::from_millis(10);
@@ -97,7 +97,7 @@ struct HealthWatch {
 }
 
 impl HealthWatch {
-    fn look(&mut self, api: &ApiState, state: &State) {
+    fn look(&mut self, history: &History, state: &State) {
         let earlier = std::mem::replace(&mut self.agents, state.agents().clone());
         for node in state.agents().changed_since(&earlier) {
             let (problem, failure) = match state.nodes().outage_of(node) {
@@ -109,20 +109,20 @@ impl HealthWatch {
                 continue;
             }
             let (what, is_bad) = (problem.clone(), problem.is_some());
-            (api.history).note_node(node, what.unwrap_or_else(|| "healthy".into()), is_bad);
+            history.note_node(node, what.unwrap_or_else(|| "healthy".into()), is_bad);
             match problem {
                 Some(problem) => self.problems.insert(node.clone(), problem),
                 None => self.problems.remove(node),
             };
-            note_failure(api, state, node, failure);
+            note_failure(history, state, node, failure);
         }
     }
 }
 
-fn note_failure(api: &ApiState, state: &State, node: &NodeName, failure: Option<&str>) {
+fn note_failure(history: &History, state: &State, node: &NodeName, failure: Option<&str>) {
     let now_ms = clock::wall().0;
     let found = failure.and_then(|why| Trouble::of(why, is_database(state, node), now_ms));
-    let mut troubles = lock(&api.history.troubles);
+    let mut troubles = lock(&history.troubles);
     let current = (troubles.get_mut(node)).filter(|trouble| trouble.until_ms.is_none());
     match (current, found) {
         (Some(current), Some(found)) => current.update(found),
@@ -130,7 +130,7 @@ fn note_failure(api: &ApiState, state: &State, node: &NodeName, failure: Option<
             current.until_ms = Some(now_ms);
             let ended = current.clone();
             drop(troubles);
-            outages::on_recovery(api, state, node, &ended);
+            outages::on_recovery(history, state, node, &ended);
         }
         (None, Some(found)) => {
             let session = state.node(node).and_then(|node| node.session);
@@ -149,11 +149,14 @@ pub(super) fn forget_old_troubles(history: &History, now_ms: u64) {
     });
 }
 
-pub(super) async fn follow_health(api: Arc<ApiState>) {
-    while api.contact.caught_up().await.is_err() {}
-    let (mut changes, mut watch) = (api.publisher.assignments(), HealthWatch::default());
+pub(super) async fn follow_health(history: Arc<History>) {
+    while history.replica.contact.caught_up().await.is_err() {}
+    let (mut changes, mut watch) = (
+        history.replica.publisher.assignments(),
+        HealthWatch::default(),
+    );
     loop {
-        watch.look(&api, &api.publisher.version().state);
+        watch.look(&history, &history.replica.version().state);
         tokio::time::sleep(HEALTH_INTERVAL).await;
         if changes.changed().await.is_err() {
             return;
@@ -170,18 +173,31 @@ pub(super) struct ServerWatch {
 }
 
 impl ServerWatch {
-    pub(super) fn look(&mut self, api: &ApiState, status: &Status, warnings: &[Warning]) {
-        let known = api.membership.borrow().clone();
+    pub(super) fn look(
+        &mut self,
+        history: &History,
+        warnings: &ServerWarnings,
+        status: &Status,
+        own: &[Warning],
+    ) {
+        let known = history.replica.membership.borrow().clone();
         let mut problems = BTreeMap::new();
-        for (id, member) in known.members().iter().filter(|(id, _)| **id != api.own) {
-            for warning in crate::api::links::seen_from_here(api, status, *id) {
+        for (id, member) in known
+            .members()
+            .iter()
+            .filter(|(id, _)| **id != history.replica.own)
+        {
+            for warning in warnings.seen_from_here(status, *id) {
                 problems.insert((member.name.clone(), warning.code), warning.message);
             }
         }
-        for Warning { code, message, .. } in warnings {
-            problems.insert((api.name.clone(), code.clone()), message.clone());
+        for Warning { code, message, .. } in own {
+            problems.insert(
+                (history.replica.name.clone(), code.clone()),
+                message.clone(),
+            );
         }
-        let timeline = &mut lock(&api.history.events).servers;
+        let timeline = &mut lock(&history.events).servers;
         for (key, message) in &self.problems {
             if !problems.contains_key(key) {
                 add(timeline, &key.0, format!("over: {message}"), false);
@@ -199,7 +215,12 @@ impl ServerWatch {
                     let what = format!("leads in term {}", status.term);
                     add(timeline, &leader.name, what, false);
                 }
-                None => add(timeline, &api.name, "it has lost its leader".into(), true),
+                None => add(
+                    timeline,
+                    &history.replica.name,
+                    "it has lost its leader".into(),
+                    true,
+                ),
             }
         }
     }

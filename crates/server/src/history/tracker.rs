@@ -18,8 +18,7 @@ use super::failover::Failover;
 use super::interruptions::{interrupted, led_again_at};
 use super::outages::{self, Knowledge, leads, time_of};
 use super::sessions::NodeSessions;
-use super::{Failovers, lock, quorum_gaps, timelines};
-use crate::api::ApiState;
+use super::{Failovers, History, lock, quorum_gaps, timelines};
 use crate::clock;
 
 /// How many groups are followed at once.
@@ -49,7 +48,7 @@ pub(super) struct Tracker {
 
 /// What the events of one entry share.
 pub(super) struct Moment<'a> {
-    pub(super) api: &'a Arc<ApiState>,
+    pub(super) history: &'a Arc<History>,
     /// The state after the entry, or a later one.
     pub(super) state: &'a State,
     pub(super) entry: &'a AppliedEntry,
@@ -74,7 +73,7 @@ impl Tracker {
     fn on_entry(&mut self, at: &Moment<'_>) {
         let events = &at.entry.events;
         if (events.iter()).any(|event| matches!(event, Event::Transition { .. })) {
-            at.api.history.note_date(at.entry.cluster_time, at.now_ms);
+            at.history.note_date(at.entry.cluster_time, at.now_ms);
         }
         let mut ended = Vec::new();
         for event in events {
@@ -101,13 +100,13 @@ impl Tracker {
                 Event::OutageRecorded(outage) => {
                     match self.open.get_mut(&outage.id) {
                         Some(failover) => failover.adopt(outage),
-                        None if at.api.history.has_measured(outage.id) => {}
-                        None => self.resume(at.api, outage),
+                        None if at.history.has_measured(outage.id) => {}
+                        None => self.resume(at.history, outage),
                     }
-                    outages::on_recorded(at.api, outage);
+                    outages::on_recorded(at.history, outage);
                 }
                 Event::QuorumRegained { after_ms } => {
-                    quorum_gaps::on_announcement(at.api, at.entry.index, *after_ms);
+                    quorum_gaps::on_announcement(at.history, at.entry.index, *after_ms);
                 }
                 _ => {}
             }
@@ -139,12 +138,12 @@ impl Tracker {
 
     fn open_gap(&mut self, at: &Moment<'_>, from: Phase, cause: Cause, tenure: &TenureOf) {
         let name = &tenure.key.group;
-        let crash = lock(&at.api.history.crashes).remove(&tenure.key);
+        let crash = lock(&at.history.crashes).remove(&tenure.key);
         // After a power cut, new agents close all old sessions before they contend.
         let is_power_cut = |group: &Group| {
             let within_ms =
                 expired_within_ms(tenure.holder.map_or(0, |it| self.sessions.ttl_ms(it)));
-            group.spec.is_database() && lock(&at.api.history.gaps).is_recent(within_ms, at.now_ms)
+            group.spec.is_database() && lock(&at.history.gaps).is_recent(within_ms, at.now_ms)
         };
         // A job that is done leaves its group on purpose.
         let is_over = |group: &Group| {
@@ -160,9 +159,9 @@ impl Tracker {
         };
         if !self.open.contains_key(&id) {
             let trace = Some(at.entry.trace).filter(|trace| trace.0 > 0);
-            let trace = trace.unwrap_or_else(|| outages::made_up_trace(at.api, id.index));
+            let trace = trace.unwrap_or_else(|| outages::made_up_trace(at.history, id.index));
             let failover = Failover {
-                span: outages::root_span(at.api, trace, id),
+                span: outages::root_span(at.history, trace, id),
                 node: tenure.node.clone(),
                 loss: self.loss_of(at, from, cause, tenure),
                 led_since_ms: at.now_ms,
@@ -180,7 +179,7 @@ impl Tracker {
         let failover = self.open.get_mut(&id).expect("it was just added");
         let led_at = tenure.activated_at.unwrap_or(tenure.granted_at);
         // Unlike a difference of cluster times, this includes outages of the servers.
-        let led_since_ms = lock(&at.api.history.events).dates.unix_ms(led_at);
+        let led_since_ms = lock(&at.history.events).dates.unix_ms(led_at);
         let led_since_ms = led_since_ms.unwrap_or(at.now_ms);
         failover.led_since_ms = failover.led_since_ms.min(led_since_ms);
         failover.open += 1;
@@ -190,23 +189,24 @@ impl Tracker {
         }
         let gap = Gap {
             failover: id,
-            phase_began_ms: (is_named && at.api.calls.traces.is_on()).then_some(at.now_ms),
+            phase_began_ms: (is_named && at.history.replica.calls.traces.is_on())
+                .then_some(at.now_ms),
         };
         self.gaps.insert(name.clone(), gap);
     }
 
     /// Follows an outage whose beginning this server has missed, if its record is not the last.
-    fn resume(&mut self, api: &ApiState, first: &Outage) {
+    fn resume(&mut self, history: &History, first: &Outage) {
         if first.is_over {
             return;
         }
-        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
-        let date = |at| api.history.unix_ms(&version, at, now_ms);
+        let (version, now_ms) = (history.replica.version(), clock::wall().0);
+        let date = |at| history.unix_ms(&version, at, now_ms);
         let groups: Box<dyn Iterator<Item = &Group>> = match first.tenures.len() as u64 {
             named if named < first.groups => Box::new(version.state.groups().iter()),
             _ => Box::new((first.tenures.iter()).filter_map(|it| version.state.group(&it.0))),
         };
-        let mut failover = Failover::resumed(api, first);
+        let mut failover = Failover::resumed(history, first);
         for group in groups {
             let Some(token) = interrupted(first, group, date) else {
                 continue;
@@ -247,7 +247,7 @@ impl Tracker {
     }
 
     fn advance_gap(&mut self, at: &Moment<'_>, [from, to]: [Phase; 2], tenure: &TenureOf) {
-        let (name, traces) = (&tenure.key.group, &at.api.calls.traces);
+        let (name, traces) = (&tenure.key.group, &at.history.replica.calls.traces);
         if traces.is_on()
             && let Some(gap) = self.gaps.get_mut(name)
             && let Some(began_ms) = &mut gap.phase_began_ms
@@ -260,7 +260,7 @@ impl Tracker {
             ];
             let node = tenure.node.iter();
             attributes.extend(node.map(|node| KeyValue::new("quorate.node", node.to_string())));
-            if leads(at.api) {
+            if leads(at.history) {
                 traces.send(
                     traces
                         .child(failover.span)
@@ -283,28 +283,28 @@ impl Tracker {
     }
 
     /// Diagnoses the failovers whose evidence has had its time, and passes on those that are over.
-    fn advance(&mut self, api: &ApiState) {
-        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
+    fn advance(&mut self, history: &History) {
+        let (version, now_ms) = (history.replica.version(), clock::wall().0);
         self.has_new = false;
-        let is_settled = lock(&api.history.gaps).is_settled();
+        let is_settled = lock(&history.gaps).is_settled();
         for (id, failover) in self.open.iter_mut().filter(|it| !it.1.has_first_record) {
             // Also after a step of the clock.
             let has_waited = failover.loss.at_ms.abs_diff(now_ms) >= EVIDENCE_MS;
             if failover.diagnosis.is_none() && has_waited && is_settled {
-                failover.diagnose(api, *id);
+                failover.diagnose(history, *id);
             }
             if failover.diagnosis.is_some() {
                 failover.follow_database(&version.state, now_ms);
             }
-            failover.share(api, *id, now_ms);
+            failover.share(history, *id, now_ms);
             self.has_new |= !failover.has_first_record;
         }
         let over = (self.open).extract_if(.., |_, it| it.open == 0 && it.diagnosis.is_some());
-        over.for_each(|(id, failover)| failover.finish(api, id));
+        over.for_each(|(id, failover)| failover.finish(history, id));
     }
 
-    fn sweep(&mut self, api: &ApiState) {
-        let (version, now_ms) = (api.publisher.version(), clock::wall().0);
+    fn sweep(&mut self, history: &History) {
+        let (version, now_ms) = (history.replica.version(), clock::wall().0);
         self.gaps.retain(|name, gap| {
             let failover = self.open.get_mut(&gap.failover).expect("it has this gap");
             let is_abandoned = failover.loss.at_ms + ABANDONED_MS < now_ms
@@ -316,26 +316,25 @@ impl Tracker {
             !is_abandoned
         });
         self.gaps.shrink_to(2 * self.gaps.len());
-        self.advance(api);
+        self.advance(history);
         let is_live = |id: &SessionId| version.state.session(*id).is_some();
-        api.history
-            .forget_streams(now_ms - SWEEP_INTERVAL.as_millis() as u64, is_live);
-        timelines::forget_old_troubles(&api.history, now_ms);
+        history.forget_streams(now_ms - SWEEP_INTERVAL.as_millis() as u64, is_live);
+        timelines::forget_old_troubles(history, now_ms);
     }
 }
 
-fn follow_batch(api: &Arc<ApiState>, entries: &[AppliedEntry]) {
-    let (version, now_ms) = (api.publisher.version(), clock::wall().0);
-    let (mut tracker, current) = (lock(&api.history.tracker), version.cluster_time_now());
+fn follow_batch(history: &Arc<History>, entries: &[AppliedEntry]) {
+    let (version, now_ms) = (history.replica.version(), clock::wall().0);
+    let (mut tracker, current) = (lock(&history.tracker), version.cluster_time_now());
     for entry in entries {
         // A server that catches up applies old entries in quick succession.
-        let age_ms = if leads(api) {
+        let age_ms = if leads(history) {
             0
         } else {
             current.ms_since(entry.cluster_time)
         };
         tracker.on_entry(&Moment {
-            api,
+            history,
             state: &version.state,
             entry,
             now_ms: now_ms.saturating_sub(age_ms),
@@ -345,55 +344,55 @@ fn follow_batch(api: &Arc<ApiState>, entries: &[AppliedEntry]) {
 
 /// Waits until this server has caught up, and dates the first change that it has missed in the
 /// current term. That may follow an outage.
-async fn catch_up(api: &ApiState) {
-    let (_, mut place) = api.publisher.subscribe();
-    while api.contact.caught_up().await.is_err() {}
-    let version = api.publisher.version();
+async fn catch_up(history: &History) {
+    let (_, mut place) = history.replica.publisher.subscribe();
+    while history.replica.contact.caught_up().await.is_err() {}
+    let version = history.replica.version();
     let (_, term) = version.state.applied();
-    while let Next::Batch(batch) = api.publisher.at(place) {
+    while let Next::Batch(batch) = history.replica.publisher.at(place) {
         if let Some(first) = batch.applied.iter().find(|entry| entry.term == term) {
             let age_ms = version.cluster_time_now().ms_since(first.cluster_time);
             let unix_ms = clock::wall().0.saturating_sub(age_ms);
-            return api.history.note_date(first.cluster_time, unix_ms);
+            return history.note_date(first.cluster_time, unix_ms);
         }
         place = place.next();
     }
 }
 
-pub(super) async fn follow_forever(api: Arc<ApiState>) {
+pub(super) async fn follow_forever(history: Arc<History>) {
     // Entries that are replayed at a start would be counted again.
-    catch_up(&api).await;
+    catch_up(&history).await;
     let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
     loop {
-        let (version, mut place) = api.publisher.subscribe();
+        let (version, mut place) = history.replica.publisher.subscribe();
         let mut tracker = Tracker {
             sessions: NodeSessions::of(&version.state),
             ..Tracker::default()
         };
         for outage in version.state.record().outages().iter() {
-            tracker.resume(&api, outage);
+            tracker.resume(&history, outage);
         }
-        *lock(&api.history.tracker) = tracker;
+        *lock(&history.tracker) = tracker;
         drop(version);
         let mut advance_at = Instant::now();
         loop {
-            let has_new = lock(&api.history.tracker).has_new;
+            let has_new = lock(&history.tracker).has_new;
             tokio::select! {
                 // A lagging server must see all that has happened before it diagnoses.
                 biased;
-                batch = api.publisher.next(&mut place) => match batch {
+                batch = history.replica.publisher.next(&mut place) => match batch {
                     Some(batch) if batch.is_large() => {
-                        tokio::task::block_in_place(|| follow_batch(&api, &batch.applied));
+                        tokio::task::block_in_place(|| follow_batch(&history, &batch.applied));
                     }
-                    Some(batch) => follow_batch(&api, &batch.applied),
+                    Some(batch) => follow_batch(&history, &batch.applied),
                     // After a snapshot, only the records tell of open failovers.
                     None => break,
                 },
                 () = sleep_until(advance_at), if has_new => {
-                    lock(&api.history.tracker).advance(&api);
+                    lock(&history.tracker).advance(&history);
                     advance_at = Instant::now() + DIAGNOSIS_INTERVAL;
                 }
-                _ = sweeps.tick() => lock(&api.history.tracker).sweep(&api),
+                _ = sweeps.tick() => lock(&history.tracker).sweep(&history),
             }
             tokio::task::consume_budget().await;
         }

@@ -32,7 +32,7 @@ pub(crate) fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     Ok(listener)
 }
 
-pub(super) fn builder<E>(executor: E) -> auto::Builder<E> {
+pub(crate) fn builder<E>(executor: E) -> auto::Builder<E> {
     let mut builder = auto::Builder::new(executor);
     builder
         .http1()
@@ -54,7 +54,7 @@ pub(super) fn builder<E>(executor: E) -> auto::Builder<E> {
 }
 
 /// Whether a connection was closed because of one of these limits.
-pub(super) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
+pub(crate) fn is_exceeded(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |it| (*it).source());
     // The timeout of an idle HTTP/1 connection has no source.
     let is_ping_timeout = |it: &hyper::Error| it.is_timeout() && it.source().is_some();

@@ -17,8 +17,7 @@ use quorate_replica::admission::{Budget, COUNTED_BYTES, Use};
 
 use super::pacer::{Lane, Paced, Pacers, Running};
 use super::upload::{CALL_BYTES, Upload};
-use super::{oversize, refusal};
-use crate::access;
+use super::{headers, oversize, refusal};
 use crate::admission::backlog::Queued;
 use crate::admission::footprint::Footprint;
 use crate::admission::{Admission, Counted, Intake, Overloaded, SharedIntake};
@@ -28,7 +27,7 @@ use crate::policy::{Kind, Policy, Tag};
 /// What an open stream of keep-alives takes.
 const KEEP_ALIVE_BYTES: usize = 4 << 10;
 
-pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
+pub(crate) type Polled = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
 
 /// One connection's calls.
 pub(crate) struct Meter {
@@ -42,7 +41,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    pub(super) fn new(
+    pub(crate) fn new(
         admission: Arc<Admission>,
         pacers: &Pacers,
         footprint: Arc<Footprint>,
@@ -57,7 +56,7 @@ impl Meter {
     }
 
     /// Passes a call to `handler`, unless it is refused.
-    pub(super) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
+    pub(crate) async fn serve<F: Future<Output = Response<Body>> + Send + 'static>(
         self: Arc<Self>,
         policy: &'static Policy,
         mut context: CallContext,
@@ -68,7 +67,7 @@ impl Meter {
             return oversize::refuse(request);
         }
         let (kind, is_stream) = (policy.kind, policy.has(Tag::StreamsRequests));
-        let is_grpc = access::is_grpc(request.headers());
+        let is_grpc = headers::is_grpc(request.headers());
         let is_resumed = matches!(kind, Kind::Stream | Kind::KeepAlive);
         let refuse = |refused| refusal::response(refused, is_resumed, is_grpc);
         let intake = match self.begin(kind, is_stream) {

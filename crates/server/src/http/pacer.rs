@@ -118,14 +118,14 @@ impl Queue {
 /// New vital calls have time slices of their own. So a flood of them does not delay the keep-alives
 /// of open streams, and no other flood delays them.
 #[derive(Clone)]
-pub(super) struct Pacers {
-    pub(super) normal: Arc<Pacer>,
-    pub(super) vital: Arc<Pacer>,
+pub(crate) struct Pacers {
+    pub(crate) normal: Arc<Pacer>,
+    pub(crate) vital: Arc<Pacer>,
 }
 
 /// Spawn [`run`](Self::run) once, and give each task a [`Paced`]. A woken task holds nothing, so
 /// one that is never polled again delays nobody.
-pub(super) struct Pacer {
+pub(crate) struct Pacer {
     threads: usize,
     /// How many tasks a turn wakes in the order of their lanes, and at most as many by age.
     batch_size: usize,
@@ -136,14 +136,14 @@ pub(super) struct Pacer {
 }
 
 impl Pacer {
-    pub(super) fn new(threads: usize) -> Arc<Self> {
+    pub(crate) fn new(threads: usize) -> Arc<Self> {
         Self::with_queue(threads, BATCH, Queue::default())
     }
 
     /// Gives half of the turns to the lanes, and half to the oldest calls. Lanes alone would starve
     /// a client that renews many leases on one connection, beside a flood on many connections. Age
     /// alone would put a probe behind every call of a flood on one connection.
-    pub(super) fn for_vital_calls(threads: usize) -> Arc<Self> {
+    pub(crate) fn for_vital_calls(threads: usize) -> Arc<Self> {
         let queue = Queue {
             arrivals: Some(BTreeSet::new()),
             ..Queue::default()
@@ -175,7 +175,7 @@ impl Pacer {
     }
 
     /// Begins a new slice in each turn of the event loop, while tasks wait.
-    pub(super) async fn run(self: Arc<Self>) {
+    pub(crate) async fn run(self: Arc<Self>) {
         loop {
             self.congestion.notified().await;
             while self.is_congested.load(Relaxed) {
@@ -208,7 +208,7 @@ impl Pacer {
         by_lane.chain(oldest).collect()
     }
 
-    pub(super) fn lane(self: &Arc<Self>) -> Arc<Lane> {
+    pub(crate) fn lane(self: &Arc<Self>) -> Arc<Lane> {
         Arc::new(Lane {
             pacer: Arc::clone(self),
             id: self.lock().draw(),
@@ -267,7 +267,7 @@ impl Paced {
     }
 
     /// Ready once the task may work. Follow it by [`charge`](Self::charge).
-    pub(super) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
         if std::mem::take(&mut self.has_turn) {
             return Poll::Ready(());
         }
@@ -297,12 +297,12 @@ impl Paced {
     }
 
     /// Lets the next poll go on without waiting.
-    pub(super) fn extend_turn(&mut self) {
+    pub(crate) fn extend_turn(&mut self) {
         self.has_turn = true;
     }
 
     /// Polls `work` in this task's turn. Work that cannot make progress takes no turn.
-    pub(super) fn poll_work<T>(
+    pub(crate) fn poll_work<T>(
         &mut self,
         cx: &mut Context<'_>,
         work: impl FnOnce(&mut Context<'_>) -> Poll<T>,
@@ -327,7 +327,7 @@ impl Paced {
     }
 
     /// Waits for a turn, and leaves it to [`run`](Self::run). `meanwhile` may end the wait.
-    pub(super) async fn await_turn<E>(
+    pub(crate) async fn await_turn<E>(
         &mut self,
         mut meanwhile: impl FnMut(&mut Context<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
@@ -350,13 +350,13 @@ impl Paced {
 
     /// Waits for the turn of a new vital call. Its time counts against the slice but not its lane,
     /// or a lane whose calls were served by age would lose its later turns.
-    pub(super) async fn begin_vital_call(&mut self) {
+    pub(crate) async fn begin_vital_call(&mut self) {
         poll_fn(|cx| self.poll_turn(cx)).await;
         self.lane.pacer.spent_us.fetch_add(VITAL_CALL_US, Relaxed);
     }
 
     /// Polls `work` only in this task's turns.
-    pub(super) fn run<F: Future + Send + 'static>(self, work: F) -> Running<F> {
+    pub(crate) fn run<F: Future + Send + 'static>(self, work: F) -> Running<F> {
         Running {
             paced: self,
             work: Some(Box::pin(work)),
@@ -364,7 +364,7 @@ impl Paced {
     }
 
     /// Drops a cancelled call's state in a turn, since thousands may be cancelled at once.
-    pub(super) fn discard(&self, state: impl Send + 'static) {
+    pub(crate) fn discard(&self, state: impl Send + 'static) {
         if self.lane.pacer.has_time() {
             return self.timed(|| drop(state));
         }
@@ -381,7 +381,7 @@ impl Paced {
         done
     }
 
-    pub(super) fn charge(&self, time: Duration) {
+    pub(crate) fn charge(&self, time: Duration) {
         let time_us = time.as_micros() as u64;
         self.lane.pacer.spent_us.fetch_add(time_us, Relaxed);
         if self.has_waited {

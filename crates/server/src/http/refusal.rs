@@ -25,7 +25,7 @@ pub(crate) fn of_stream(refusal: Overloaded) -> Status {
 }
 
 /// A refusal as a whole response.
-pub(super) fn response(refusal: Overloaded, is_stream: bool, is_grpc: bool) -> Response {
+pub(crate) fn response(refusal: Overloaded, is_stream: bool, is_grpc: bool) -> Response {
     let status = if is_stream {
         of_stream(refusal)
     } else {
@@ -73,4 +73,12 @@ pub(crate) fn http_status(code: Code) -> StatusCode {
         Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         Code::Unknown | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
     }
+}
+
+/// Answers unknown paths: 404, or `Unimplemented` for gRPC.
+pub(crate) fn unknown_path(is_grpc: bool) -> Response {
+    if is_grpc {
+        return Status::unimplemented("this server has no such method").into_http::<Body>();
+    }
+    (StatusCode::NOT_FOUND, "not found\n").into_response()
 }

@@ -1,10 +1,10 @@
 //! Tells a request's size from its pieces, before it is complete or inflated.
 
 /// What gRPC puts before a message: whether it is compressed, and its length.
-pub(super) const PREFIX_BYTES: usize = 5;
+pub(crate) const PREFIX_BYTES: usize = 5;
 
 #[derive(Default)]
-pub(super) struct RequestSize {
+pub(crate) struct RequestSize {
     is_grpc: bool,
     largest: usize,
     /// Of the current message.
@@ -15,7 +15,7 @@ pub(super) struct RequestSize {
 }
 
 impl RequestSize {
-    pub(super) fn new(is_grpc: bool) -> Self {
+    pub(crate) fn new(is_grpc: bool) -> Self {
         Self {
             is_grpc,
             ..Self::default()
@@ -23,12 +23,12 @@ impl RequestSize {
     }
 
     /// The size of the largest message, as far as it is known.
-    pub(super) fn largest(&self) -> usize {
+    pub(crate) fn largest(&self) -> usize {
         self.largest
     }
 
     /// The size of the gRPC message that has begun to arrive, or 0.
-    pub(super) fn arriving(&self) -> usize {
+    pub(crate) fn arriving(&self) -> usize {
         if self.received > 0 {
             self.announced()
         } else {
@@ -38,7 +38,7 @@ impl RequestSize {
 
     /// Returns the size of the largest gRPC message that a piece completes. `left` is the rest of
     /// `Content-Length`.
-    pub(super) fn note(&mut self, mut piece: &[u8], left: usize) -> usize {
+    pub(crate) fn note(&mut self, mut piece: &[u8], left: usize) -> usize {
         if !self.is_grpc {
             self.received += piece.len();
             self.largest = self.received.saturating_add(left);

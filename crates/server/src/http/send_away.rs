@@ -17,16 +17,16 @@ const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
 /// gRPC connects again at once. A later connection from that host is somebody else's.
 const REDIAL_TIME: Duration = Duration::from_millis(500);
 /// How long a reconnecting client waits. The Go client retries after 500 ms, and then logs in.
-pub(super) const REDIAL_DELAY: Duration = Duration::from_millis(1_500);
+pub(crate) const REDIAL_DELAY: Duration = Duration::from_millis(1_500);
 
 /// A client's connection. Handlers of logins and keep-alives find it in the request's extensions.
 #[derive(Clone)]
 pub(crate) struct Connection {
-    pub(super) address: SocketAddr,
-    pub(super) accepted_at: Instant,
+    pub(crate) address: SocketAddr,
+    pub(crate) accepted_at: Instant,
     /// Cancelling it sends `GOAWAY`: running calls finish, and new ones need a new connection.
-    pub(super) closing: CancellationToken,
-    pub(super) redials: Arc<Redials>,
+    pub(crate) closing: CancellationToken,
+    pub(crate) redials: Arc<Redials>,
 }
 
 impl Connection {
@@ -43,7 +43,7 @@ impl Connection {
 
 /// When each host was last sent away.
 #[derive(Default)]
-pub(super) struct Redials(Mutex<HashMap<IpAddr, Instant>>);
+pub(crate) struct Redials(Mutex<HashMap<IpAddr, Instant>>);
 
 impl Redials {
     fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, Instant>> {
@@ -56,7 +56,7 @@ impl Redials {
         hosts.insert(host, now);
     }
 
-    pub(super) fn is_expected(&self, host: IpAddr, now: Instant) -> bool {
+    pub(crate) fn is_expected(&self, host: IpAddr, now: Instant) -> bool {
         (self.lock().get(&host)).is_some_and(|at| now < *at + REDIAL_TIME)
     }
 }

@@ -30,8 +30,8 @@ use super::pulse::Pulse;
 use super::stream::Stream;
 use super::{lane_name, listen};
 use crate::admission::memory::Memory;
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
-use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

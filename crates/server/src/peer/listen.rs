@@ -25,10 +25,9 @@ use super::handshake::{Introduction, Process, RefusedPeer};
 use super::path::Path;
 use super::stream::{Stream, adopt};
 use super::{Peers, lane_name};
+use crate::inbox::Inbox;
 use crate::membership::{FAREWELL, Known};
 use crate::metrics::Metrics;
-use crate::record::exchange::Exchange;
-use crate::threads::inbox::Inbox;
 use crate::tls::{Names, Port};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -49,6 +48,9 @@ pub(crate) fn limit_segments(listener: &std::net::TcpListener) {
     }
 }
 
+/// Takes the messages that are not for the replica, and returns any other.
+type Intercept = Box<dyn Fn(ReplicaId, PeerMessage) -> Option<PeerMessage> + Send + Sync>;
+
 pub(crate) struct PeerListener {
     pub(crate) listener: TcpListener,
     /// Maximum number of handshakes at once; further connections are closed.
@@ -60,7 +62,7 @@ pub(crate) struct PeerListener {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) record: Exchange,
+    pub(crate) intercept: Intercept,
     /// Runs the tasks that read peers' messages. Strangers must not take up its thread, so
     /// handshakes stay on the runtime that accepts.
     pub(crate) peering: Handle,
@@ -73,7 +75,7 @@ struct Shared {
     inbox: Arc<Inbox>,
     peers: Arc<Peers>,
     metrics: Arc<Metrics>,
-    record: Exchange,
+    intercept: Intercept,
     /// The connection in use for each peer and lane. A new one replaces it, so that they do not
     /// pile up.
     readers: Mutex<BTreeMap<(ReplicaId, Lane), AbortHandle>>,
@@ -102,7 +104,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
         inbox,
         peers,
         metrics,
-        record,
+        intercept,
         peering,
     } = parts;
     let shared = Arc::new(Shared {
@@ -112,7 +114,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
         inbox,
         peers,
         metrics,
-        record,
+        intercept,
         readers: Mutex::default(),
         logged: Mutex::default(),
     });
@@ -420,7 +422,7 @@ impl Shared {
                     if self.outruns_snapshot(peer, &message).await {
                         continue;
                     }
-                    if let Some(message) = self.record.take(peer, message) {
+                    if let Some(message) = (self.intercept)(peer, message) {
                         self.inbox.push_peer(peer, message, frame.len()).await;
                     }
                 }

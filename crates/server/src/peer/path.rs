@@ -13,8 +13,8 @@ use quorate_types::ReplicaId;
 use tokio::sync::{Notify, watch};
 
 use super::trouble::Trouble;
-use crate::publish::recent::Recent;
-use crate::threads::inbox::Inbox;
+use crate::inbox::Inbox;
+use crate::recent::Recent;
 
 /// Timeout of the clone check. If the peer's address stays silent, the new process is accepted.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! Wires a server's parts together: first its threads, then the state of its APIs, then its ports.
+//! Wires a server's parts together: first its threads, then its tasks and APIs, then its ports.
 
 use std::io;
 use std::net::TcpListener;
@@ -16,40 +16,45 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{CALL_TIMEOUT, Listeners, RunningServer, StartError};
+use super::{Listeners, RunningServer, StartError};
 use crate::admission::cgroup::cgroup_limit;
 use crate::admission::memory::Memory;
 use crate::admission::{Admission, PROCESSORS};
-use crate::api::{ApiState, Calls, ttl_ms_min_safe};
-use crate::config::ServerConfig;
-use crate::contact::{self, Contact};
+use crate::api::overdue::OverdueDirectives;
+use crate::api::{NativeApi, StatusSources};
+use crate::audit::exchange::Exchange;
+use crate::audit::keeper::Keeper;
+use crate::audit::{AuditView, notes};
+use crate::config::{CALL_TIMEOUT, ServerConfig};
 use crate::data::boot::Booted;
 use crate::data::presence::stop_when_deleted;
-use crate::etcd::{self, Etcd};
+use crate::etcd::Etcd;
 use crate::history::{self, History};
-use crate::http::{self, ClientListener, Clients, Routes};
-use crate::membership::{self, Known, Roster};
+use crate::inbox::Inbox;
+use crate::member_changes::MemberChanges;
+use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::open_files::{PortLimits, open_files_max};
+use crate::peer::roster::{self, Roster};
 use crate::peer::tls_rollout::{self, TlsRollout};
 use crate::peer::{self, Introduction, Levels, PeerListener, Peers, Probation};
-use crate::publish::kv_hub::KvHub;
+use crate::port::{ClientListener, Clients, Routes};
+use crate::probes::{self, Probes};
 use crate::publish::node_hub::NodeHub;
 use crate::publish::{Clocks, Publisher};
-use crate::record::exchange::Exchange;
-use crate::record::keeper::Keeper;
-use crate::record::{RecordView, notes};
+use crate::replica::contact::{self, ContactEvent};
+use crate::replica::{Calls, ReplicaHandle};
 use crate::stop::Stop;
-use crate::threads::inbox::Inbox;
 use crate::threads::scrub::Scrubber;
 use crate::threads::snapshot::SnapshotWorker;
 use crate::threads::step::{Reach, RoleView, StepThread};
 use crate::threads::watchdog::{self, Watched};
-use crate::threads::{apply, planner, record, scrub, snapshot, writer};
+use crate::threads::{apply, audit, planner, scrub, snapshot, writer};
 use crate::tls::Ports;
 use crate::traces::Traces;
+use crate::warnings::ServerWarnings;
 use crate::zookeeper::{self, ZooKeeperPort};
-use crate::{clock, probes, upkeep};
+use crate::{clock, http, operation_watch, overload, slow_leader, upkeep};
 
 const CALLS_MAX: usize = 65_536;
 /// A step that runs this late counts as a stall (protocol, section 2).
@@ -73,7 +78,6 @@ struct Shared {
     metrics: Arc<Metrics>,
     stop: Stop,
     traces: Arc<Traces>,
-    history: Arc<History>,
     inbox: Arc<Inbox>,
     memory: Arc<Memory>,
     peers: Arc<Peers>,
@@ -88,8 +92,8 @@ struct Workers {
     snapshots: snapshot::JobSender,
     apply: apply::WorkSender,
     planner: planner::PlanSender,
-    record: record::Feed,
-    record_view: RecordView,
+    audit: audit::Feed,
+    audit_view: AuditView,
     scrub: scrub::Wake,
     /// In the order in which they end.
     threads: Vec<JoinHandle<()>>,
@@ -101,23 +105,22 @@ pub(super) fn start(
     tls: Ports,
     booted: Booted,
 ) -> Result<RunningServer, StartError> {
-    let (mut running, parts) =
+    let (mut running, parts, peering) =
         assemble(config, &listeners, tls, booted).map_err(StartError::System)?;
     // From here on, dropping `running` stops everything, even on an early return.
     let runtime = running.runtime.as_ref().expect("it has just started");
     let _inside = runtime.enter();
-    let (api, mut limits) = (Arc::clone(&parts.api), PortLimits::of(open_files_max()));
-    serve_peers(parts, into_tokio(listeners.peer)?, limits.handshakes);
+    let (replica, mut limits) = (&parts.replica, PortLimits::of(open_files_max()));
+    parts.serve_peers(peering, into_tokio(listeners.peer)?, limits.handshakes);
     let listener = into_tokio(listeners.client)?;
-    let etcd = spawn_tasks(config, &api, Arc::clone(&running.refresh));
-    let data_dir = running.data_dir.clone();
-    tokio::spawn(stop_when_deleted(data_dir, running.stop.clone()));
-    let (introduction, metrics) = (Arc::clone(&api.introduction), Arc::clone(&api.metrics));
-    tokio::spawn(tls_rollout::finish(
-        introduction,
-        metrics,
-        running.stop.clone(),
-    ));
+    let (api, etcd) = parts.start_apis(config, &running);
+    parts.spawn_tasks(&running, &api);
+    let probes = probes::routes(Probes {
+        replica: Arc::clone(replica),
+        introduction: Arc::clone(&parts.introduction),
+        zookeeper: api.zookeeper.clone(),
+        stop: running.stop.clone(),
+    });
     if let Some(address) = config.metrics_listen {
         let bound = TcpListener::bind(address).map_err(|source| StartError::Listen {
             whom: "probes",
@@ -130,15 +133,13 @@ pub(super) fn start(
             listener: into_tokio(bound)?,
             tls: None,
             routes: Routes {
-                router: probes::routes(Arc::clone(&api), running.stop.clone()),
-                api: Arc::clone(&api),
+                router: probes.clone(),
+                replica: Arc::clone(replica),
                 gate: None,
-                traces: Arc::clone(&api.calls.traces),
-                admission: Arc::clone(&api.calls.admission),
             },
             connections_max: limits.probes,
             full_at: Arc::default(),
-            metrics: Arc::clone(&api.metrics),
+            metrics: Arc::clone(&replica.metrics),
         }));
     }
     if let Some(port) = api.zookeeper.clone() {
@@ -153,27 +154,37 @@ pub(super) fn start(
         // The two ports share the file descriptors.
         limits.clients /= 2;
         let listener = into_tokio(bound)?;
-        let serving = zookeeper::serve_forever(Arc::clone(&api), port, listener, limits.clients);
+        let serving = zookeeper::serve_forever(Arc::clone(replica), port, listener, limits.clients);
         running.zookeeper = Some(AbortOnDropHandle::new(tokio::spawn(serving)));
     }
     running.clients = Some(Clients::serve(ClientListener {
         listener,
-        tls: api.certificates.client.clone(),
+        tls: parts.certificates.client.clone(),
         connections_max: limits.clients,
-        full_at: Arc::clone(&api.metrics.http_full_at),
-        metrics: Arc::clone(&api.metrics),
-        routes: http::routes(api, &etcd, running.stop.clone()),
+        full_at: Arc::clone(&replica.metrics.http_full_at),
+        metrics: Arc::clone(&replica.metrics),
+        routes: Routes::of_clients(probes, &api, &etcd),
     }));
     let (clients, peers) = (running.client_address, running.peer_address);
-    tracing::info!(name = config.name, member = running.own.0, %clients, %peers, "started");
+    tracing::info!(name = config.name, member = replica.own.0, %clients, %peers, "started");
     Ok(running)
 }
 
-/// What the peer port needs.
+/// What the tasks and the APIs are made of. Each gets only the parts that it uses.
+struct Parts {
+    replica: Arc<ReplicaHandle>,
+    peers: Arc<Peers>,
+    introduction: Arc<Introduction>,
+    certificates: Ports,
+    key: MemberKey,
+    audit: AuditView,
+    watched: Arc<Watched>,
+}
+
+/// What only the peer port needs.
 struct Peering {
-    api: Arc<ApiState>,
     members: watch::Sender<Arc<Known>>,
-    record: Exchange,
+    exchange: Exchange,
     keeper: Keeper,
     /// The step thread's runtime, which runs the connections.
     transport: Handle,
@@ -185,7 +196,7 @@ fn assemble(
     listeners: &Listeners,
     tls: Ports,
     booted: Booted,
-) -> io::Result<(RunningServer, Peering)> {
+) -> io::Result<(RunningServer, Parts, Peering)> {
     let Booted {
         data_dir,
         key,
@@ -199,7 +210,7 @@ fn assemble(
     let (shared, runtime) = (Shared::new(config, &consensus, &state), net_runtime()?);
     let workers =
         shared.spawn_workers(config, &state, booted.log, booted.snapshots, booted.disks)?;
-    let recorder = workers.record.recorder();
+    let recorder = workers.audit.recorder();
 
     let term = consensus.hard_state.term;
     let (role_sender, role) = watch::channel(RoleView {
@@ -220,7 +231,7 @@ fn assemble(
         snapshots: workers.snapshots,
         apply: workers.apply,
         planner: workers.planner,
-        record: workers.record,
+        audit: workers.audit,
         peers: Arc::clone(&shared.peers),
         publisher: Arc::clone(&shared.publisher),
         levels: Arc::clone(&shared.levels),
@@ -258,37 +269,22 @@ fn assemble(
         tls_rollout: TlsRollout::new(config, booted.has_plaintext_peers),
         origin: std::sync::OnceLock::new(),
     };
-    let (record, fetcher) = Exchange::new(
+    let (exchange, fetcher) = Exchange::new(
         own,
         membership.clone(),
-        workers.record_view,
+        workers.audit_view,
         Arc::clone(&shared.publisher),
         Arc::clone(&shared.peers),
     );
-    let keeper = Keeper::new(record.clone(), fetcher, recorder);
-    let api = {
-        let _inside = runtime.enter();
-        shared.api(
-            config,
-            introduction,
-            tls,
-            key,
-            record.view.clone(),
-            role.clone(),
-        )
-    };
+    let keeper = Keeper::new(exchange.clone(), fetcher, recorder);
+    let replica = Arc::new(shared.replica_handle(config, membership, role));
     let running = RunningServer {
         client_address,
         peer_address,
-        own,
         shutdown_timeout: config.shutdown_timeout,
         stop: shared.stop,
-        inbox: shared.inbox,
-        role,
-        known: membership,
-        publisher: shared.publisher,
-        peers: shared.peers,
-        metrics: shared.metrics,
+        replica: Arc::clone(&replica),
+        peers: Arc::clone(&shared.peers),
         data_dir,
         runtime: Some(runtime),
         keep_peering: Some(keep_peering),
@@ -299,21 +295,25 @@ fn assemble(
         zookeeper_address: None,
         refresh: Arc::new(Notify::new()),
         scrub: Some(workers.scrub),
-        traces: shared.traces,
-        history: shared.history,
-        api: Arc::downgrade(&api),
+        history: Arc::new(History::load(config, Arc::clone(&replica))),
         threads,
     };
-    Ok((
-        running,
-        Peering {
-            api,
-            members,
-            record,
-            keeper,
-            transport,
-        },
-    ))
+    let parts = Parts {
+        replica,
+        peers: shared.peers,
+        introduction: Arc::new(introduction),
+        certificates: tls,
+        key,
+        audit: exchange.view.clone(),
+        watched: shared.watched,
+    };
+    let peering = Peering {
+        members,
+        exchange,
+        keeper,
+        transport,
+    };
+    Ok((running, parts, peering))
 }
 
 impl Shared {
@@ -326,7 +326,6 @@ impl Shared {
             metrics,
             stop: Stop::new(),
             traces: Arc::new(Traces::from_environment(&config.name)),
-            history: Arc::new(History::load(config)),
             inbox: Arc::new(Inbox::new()),
             peers: Arc::new(Peers::new(Arc::clone(&memory))),
             memory,
@@ -351,14 +350,14 @@ impl Shared {
         let log_reader = log.reader();
         let (writer, writer_thread) = writer::spawn(log, inbox(), metrics(), watched, stop())?;
         let folder = RecordFolder::of(&config.data_dir);
-        let (record, readable, record_thread) = record::spawn(folder.clone(), state, stop())?;
+        let (audit, readable, audit_thread) = audit::spawn(folder.clone(), state, stop())?;
         let last_stored = snapshot::LastStored::default();
         let (snapshots, snapshot_thread) = snapshot::spawn(SnapshotWorker {
             own: config.own_id(),
             store,
             last_stored: Arc::clone(&last_stored),
             log: log_reader.clone(),
-            recorder: record.recorder(),
+            recorder: audit.recorder(),
             inbox: inbox(),
             peers: Arc::clone(&self.peers),
             metrics: metrics(),
@@ -381,8 +380,8 @@ impl Shared {
             snapshots,
             apply,
             planner,
-            record,
-            record_view: RecordView::new(folder, readable),
+            audit,
+            audit_view: AuditView::new(folder, readable),
             scrub,
             // The last two get jobs from the threads before them.
             threads: vec![
@@ -390,117 +389,174 @@ impl Shared {
                 writer_thread,
                 scrub_thread,
                 snapshot_thread,
-                record_thread,
+                audit_thread,
             ],
         })
     }
 
-    /// Call it inside the runtime.
-    fn api(
+    fn replica_handle(
         &self,
         config: &ServerConfig,
-        introduction: Introduction,
-        certificates: Ports,
-        key: MemberKey,
-        record: RecordView,
+        membership: watch::Receiver<Arc<Known>>,
         role: watch::Receiver<RoleView>,
-    ) -> Arc<ApiState> {
+    ) -> ReplicaHandle {
         let (metrics, publisher) = (|| Arc::clone(&self.metrics), || Arc::clone(&self.publisher));
-        let admission = Arc::new(Admission::new(metrics(), Arc::clone(&self.memory)));
-        let progress_interval = config.key_space.watch_progress_notify_interval;
-        let kv_hub = KvHub::new(
-            Arc::clone(&admission),
-            publisher(),
-            metrics(),
-            progress_interval,
-        );
-        let (node_hub, dispatching) = NodeHub::new(publisher());
-        tokio::spawn(dispatching);
-        Arc::new(ApiState {
+        ReplicaHandle {
             cluster: config.cluster_id(),
             own: config.own_id(),
             name: config.name.clone(),
-            epoch: introduction.epoch,
-            membership: introduction.members.clone(),
-            certificates,
-            introduction: Arc::new(introduction),
-            key,
-            drift: config.drift,
-            record,
-            ttl_ms_min_safe: ttl_ms_min_safe(config),
-            timing: config.timing,
+            started: Instant::now(),
             calls: Calls {
                 inbox: Arc::clone(&self.inbox),
-                admission,
+                admission: Arc::new(Admission::new(metrics(), Arc::clone(&self.memory))),
                 traces: Arc::clone(&self.traces),
                 publisher: publisher(),
                 metrics: metrics(),
             },
-            contact: Contact::default(),
-            history: Arc::clone(&self.history),
-            lags: Default::default(),
-            overdue: Default::default(),
-            denials: notes::Denials::default(),
+            denials: Default::default(),
             publisher: publisher(),
-            node_hub,
-            kv_hub,
-            zookeeper: config.zookeeper.clone().map(ZooKeeperPort::new),
-            quota_bytes: config.key_space.quota_bytes,
+            membership,
             role,
+            contact: Default::default(),
             metrics: metrics(),
-            peers: Arc::clone(&self.peers),
-            levels: Arc::clone(&self.levels),
-            watched: Arc::clone(&self.watched),
-            started: Instant::now(),
-        })
+        }
     }
 }
 
-/// Accepts the other servers, and dials them. Call it inside the runtime.
-fn serve_peers(peering: Peering, listener: tokio::net::TcpListener, handshakes_max: usize) {
-    let api = peering.api;
-    tokio::spawn(peer::accept_forever(PeerListener {
-        handshakes_max,
-        listener,
-        introduction: Arc::clone(&api.introduction),
-        members: peering.members,
-        tls: api.certificates.peer.clone(),
-        inbox: Arc::clone(&api.calls.inbox),
-        peers: Arc::clone(&api.peers),
-        metrics: Arc::clone(&api.metrics),
-        record: peering.record,
-        peering: peering.transport.clone(),
-    }));
-    tokio::spawn(peering.keeper.run_forever(Arc::clone(&api)));
-    peering.transport.spawn(membership::follow_forever(Roster {
-        own: api.own,
-        known: api.membership.clone(),
-        peers: Arc::clone(&api.peers),
-        introduction: Arc::clone(&api.introduction),
-        tls: api.certificates.peer.clone(),
-        inbox: Arc::clone(&api.calls.inbox),
-        metrics: Arc::clone(&api.metrics),
-    }));
+// Call these inside the runtime.
+impl Parts {
+    /// Accepts the other servers, and dials them.
+    fn serve_peers(
+        &self,
+        peering: Peering,
+        listener: tokio::net::TcpListener,
+        handshakes_max: usize,
+    ) {
+        let (replica, exchange) = (&self.replica, peering.exchange);
+        tokio::spawn(peer::accept_forever(PeerListener {
+            handshakes_max,
+            listener,
+            introduction: Arc::clone(&self.introduction),
+            members: peering.members,
+            tls: self.certificates.peer.clone(),
+            inbox: Arc::clone(&replica.calls.inbox),
+            peers: Arc::clone(&self.peers),
+            metrics: Arc::clone(&replica.metrics),
+            intercept: Box::new(move |peer, message| exchange.take(peer, message)),
+            peering: peering.transport.clone(),
+        }));
+        tokio::spawn(peering.keeper.run_forever(Arc::clone(replica)));
+        peering.transport.spawn(roster::follow_forever(Roster {
+            own: replica.own,
+            known: replica.membership.clone(),
+            peers: Arc::clone(&self.peers),
+            introduction: Arc::clone(&self.introduction),
+            tls: self.certificates.peer.clone(),
+            inbox: Arc::clone(&replica.calls.inbox),
+            metrics: Arc::clone(&replica.metrics),
+        }));
+    }
+
+    fn start_apis(&self, config: &ServerConfig, running: &RunningServer) -> (Arc<NativeApi>, Etcd) {
+        let (replica, peers) = (|| Arc::clone(&self.replica), || Arc::clone(&self.peers));
+        let (certificates, key_space) = (&self.certificates, &config.key_space);
+        let member_changes = Arc::new(MemberChanges {
+            replica: replica(),
+            peers: peers(),
+            introduction: Arc::clone(&self.introduction),
+            peer_tls: certificates.peer.clone(),
+            audit: self.audit.clone(),
+        });
+        let etcd = Etcd::start(
+            replica(),
+            Arc::clone(&member_changes),
+            certificates.clone(),
+            key_space,
+        );
+        let zookeeper = (config.zookeeper.clone()).map(|port| {
+            ZooKeeperPort::new(port, certificates.client.clone(), key_space.quota_bytes)
+        });
+        let (node_hub, dispatching) = NodeHub::new(Arc::clone(&self.replica.publisher));
+        tokio::spawn(dispatching);
+        let api = NativeApi {
+            replica: replica(),
+            member_changes,
+            audit: self.audit.clone(),
+            key: self.key.clone(),
+            node_hub,
+            overdue: Arc::default(),
+            drift: config.drift,
+            ttl_ms_min_safe: config.ttl_ms_min_safe(),
+            history: Arc::clone(&running.history),
+            warnings: Arc::new(ServerWarnings {
+                replica: replica(),
+                peers: peers(),
+                introduction: Arc::clone(&self.introduction),
+                certificates: certificates.clone(),
+                audit: self.audit.clone(),
+                zookeeper: zookeeper.clone(),
+                log_ends: Default::default(),
+            }),
+            zookeeper,
+            sources: StatusSources {
+                epoch: self.introduction.epoch,
+                timing: config.timing,
+                certificates: certificates.clone(),
+                levels: Arc::clone(&self.introduction.levels),
+                peers: peers(),
+                watched: Arc::clone(&self.watched),
+            },
+            lags: Default::default(),
+        };
+        (Arc::new(api), etcd)
+    }
+
+    fn spawn_tasks(&self, running: &RunningServer, api: &NativeApi) {
+        let replica = || Arc::clone(&self.replica);
+        let (metrics, stop) = (
+            || Arc::clone(&self.replica.metrics),
+            || running.stop.clone(),
+        );
+        let (history, overdue) = (Arc::clone(&api.history), Arc::clone(&api.overdue));
+        tokio::spawn(follow_contact(replica(), history, overdue));
+        tokio::spawn(notes::propose_forever(
+            replica(),
+            self.key.clone(),
+            self.audit.clone(),
+        ));
+        tokio::spawn(overload::follow_forever(replica(), Arc::clone(&self.peers)));
+        tokio::spawn(slow_leader::follow_forever(
+            replica(),
+            Arc::clone(&self.watched),
+        ));
+        history::spawn_observers(&api.history, Arc::clone(&api.warnings));
+        let publisher = Arc::clone(&self.replica.publisher);
+        tokio::spawn(operation_watch::log_forever(Arc::clone(&publisher)));
+        tokio::spawn(async move { publisher.forget_forever().await });
+        let (tls, refresh) = (self.certificates.clone(), Arc::clone(&running.refresh));
+        tokio::spawn(upkeep::keep_up_forever(tls, metrics(), refresh));
+        tokio::spawn(stop_when_deleted(running.data_dir.clone(), stop()));
+        tokio::spawn(tls_rollout::finish(
+            Arc::clone(&self.introduction),
+            metrics(),
+            stop(),
+        ));
+    }
 }
 
-/// Starts the background tasks, and returns etcd's services. Call it inside the runtime.
-fn spawn_tasks(config: &ServerConfig, api: &Arc<ApiState>, refresh: Arc<Notify>) -> Etcd {
-    tokio::spawn(notes::propose_forever(Arc::clone(api)));
-    tokio::spawn(Arc::clone(&api.kv_hub).dispatch_forever());
-    tokio::spawn(contact::follow_forever(Arc::clone(api)));
-    tokio::spawn(crate::admission::report::follow_forever(Arc::clone(api)));
-    tokio::spawn(crate::slow_leader::follow_forever(Arc::clone(api)));
-    history::spawn_observers(api);
-    let etcd = Etcd::new(Arc::clone(api), &config.key_space);
-    tokio::spawn(etcd::trim_group_history_forever(etcd.clone()));
-    let compaction = config.key_space.auto_compaction;
-    tokio::spawn(etcd::compact_forever(etcd.clone(), compaction));
-    let publisher = Arc::clone(&api.publisher);
-    tokio::spawn(crate::operation_watch::log_forever(Arc::clone(&publisher)));
-    tokio::spawn(async move { publisher.forget_forever().await });
-    let (tls, metrics) = (api.certificates.clone(), Arc::clone(&api.metrics));
-    tokio::spawn(upkeep::keep_up_forever(tls, metrics, refresh));
-    etcd
+async fn follow_contact(
+    replica: Arc<ReplicaHandle>,
+    history: Arc<History>,
+    overdue: Arc<OverdueDirectives>,
+) {
+    let notify = |event| match event {
+        ContactEvent::QuorumConfirmed => {
+            overdue.forget_applied(&replica.version().state);
+            history::on_quorum_confirmed(&history);
+        }
+        ContactEvent::LeaderLost => history::on_leader_lost(&history),
+    };
+    contact::follow_forever(Arc::clone(&replica), notify).await;
 }
 
 /// The members known at the start. A server with an empty disk is on probation with the others.

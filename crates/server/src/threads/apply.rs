@@ -11,10 +11,10 @@ use quorate_coord::Outcome;
 use quorate_replica::{Input, LargeEntry};
 
 use crate::entry_label::EntryLabel;
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
 use crate::publish::Retired;
 use crate::stop::{Stop, StopReason};
-use crate::threads::inbox::Inbox;
 
 pub(crate) enum Work {
     /// Apply the entry and give the result to the step thread.

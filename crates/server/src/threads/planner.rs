@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use quorate_replica::{Input, PlanRequest, Planned};
 
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
-use crate::threads::inbox::Inbox;
 
 pub(crate) type PlanSender = Sender<Box<PlanRequest>>;
 

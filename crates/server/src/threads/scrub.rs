@@ -13,9 +13,9 @@ use quorate_storage::{
     Damage, LogReader, OsDisk, Scrub, SnapshotMeta, StorageError, newest_snapshot,
 };
 
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
 use crate::stop::{ErrorChain, Stop};
-use crate::threads::inbox::Inbox;
 use crate::threads::snapshot::{Job, JobSender, LastStored};
 
 /// Pause between two passes. The first pass comes as late, because a start reads everything.

@@ -15,11 +15,11 @@ use quorate_types::{LogIndex, ReplicaId, Term};
 
 use crate::admission::memory::WithinMemory;
 use crate::data::boot::{BootError, decode_record};
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
 use crate::peer::Peers;
 use crate::stop::{ErrorChain, Stop, StopReason};
-use crate::threads::inbox::Inbox;
-use crate::threads::record::Recorder;
+use crate::threads::audit::Recorder;
 
 /// Bytes of a snapshot file in one message.
 const CHUNK_BYTES: usize = 256 * 1024;

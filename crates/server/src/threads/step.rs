@@ -23,20 +23,20 @@ use tokio::sync::{oneshot, watch};
 use crate::clock;
 use crate::data::boot::SharedDataDir;
 use crate::entry_label::EntryLabel;
+use crate::inbox::{Call, Commands, Inbox, Responder, Round, Waiting, size_bytes};
 use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::peer::{Levels, Link, Peers};
 use crate::publish::Publisher;
 use crate::stop::{Stop, StopReason};
 use crate::threads::apply::{Work, WorkSender};
+use crate::threads::audit;
 use crate::threads::crowding::RunQueue;
-use crate::threads::inbox::{Call, Commands, Inbox, Responder, Round, Waiting, size_bytes};
+use crate::threads::laggard::Alarm;
 use crate::threads::planner::PlanSender;
-use crate::threads::record;
 use crate::threads::snapshot::{Job, JobSender};
 use crate::threads::watchdog::Watched;
 use crate::threads::writer::WriteSender;
-use crate::witness::Alarm;
 
 /// Appends and snapshot pieces taken in one round, before vital inputs are checked again.
 const LOG_PER_ROUND: usize = 16;
@@ -323,7 +323,7 @@ pub(crate) struct Reach {
     pub(crate) snapshots: JobSender,
     pub(crate) apply: WorkSender,
     pub(crate) planner: PlanSender,
-    pub(crate) record: record::Feed,
+    pub(crate) audit: audit::Feed,
     pub(crate) peers: Arc<Peers>,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) levels: Arc<Levels>,
@@ -496,7 +496,7 @@ impl Hands {
                 _ => {}
             }
         }
-        self.reach.record.published(&published);
+        self.reach.audit.published(&published);
         self.reach.levels.reached(published.state.feature_level());
         match self.reach.publisher.publish(published) {
             Some(retired) => go_on(&self.reach.apply.send(Work::Free(retired))),

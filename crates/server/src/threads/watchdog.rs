@@ -12,10 +12,10 @@ use quorate_replica::Input;
 use quorate_types::Time;
 
 use crate::clock;
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
-use crate::publish::recent::Recent;
+use crate::recent::Recent;
 use crate::threads::crowding::{self, Crowding, Look, RunQueue};
-use crate::threads::inbox::Inbox;
 
 /// Interval of the checks.
 const EVERY: Duration = Duration::from_millis(100);

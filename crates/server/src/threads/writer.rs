@@ -11,9 +11,9 @@ use quorate_coord::Envelope;
 use quorate_replica::Input;
 use quorate_storage::{LogStore, Record, StorageError, Vote};
 
+use crate::inbox::Inbox;
 use crate::metrics::Metrics;
 use crate::stop::{Stop, StopReason};
-use crate::threads::inbox::Inbox;
 use crate::threads::watchdog::Watched;
 
 /// Maximum number of entries in one sync, so that a flood does not delay the answer to the first.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::SystemTime;
 
-use axum::http::Request;
+use axum::http::{HeaderName, Request};
 use axum::response::Response;
 use opentelemetry::trace::{SpanKind, Status, TraceContextExt as _};
 use opentelemetry::{Context, KeyValue, SpanId, TraceFlags};
@@ -17,10 +17,10 @@ use quorate_replica::Replica;
 use quorate_types::{LogIndex, Revision, TraceId};
 
 use super::{Span, Traces};
-use crate::http::headers::TRACE_PARENT;
+use crate::config::CALL_TIMEOUT;
 use crate::publish::Publisher;
-use crate::server::CALL_TIMEOUT;
 
+static TRACE_PARENT: HeaderName = HeaderName::from_static("traceparent");
 const STEPS_MAX: usize = 16_384;
 
 /// The span of a client's call.

@@ -22,11 +22,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{ZooKeeperPort, words};
 use crate::admission::footprint::Footprint;
 use crate::admission::{Counted, Intake, Origin, Overloaded};
-use crate::api::ApiState;
-use crate::contact::WATCH_LAG_MAX;
 use crate::context::CallContext;
 use crate::http::pacer::yield_to_ready;
 use crate::http::slots::Slot;
+use crate::replica::ReplicaHandle;
+use crate::replica::contact::WATCH_LAG_MAX;
 use crate::{clock, witness};
 
 const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ pub(super) enum Ended {
 
 /// A connection whose user is known.
 pub(super) struct Accepted<'a> {
-    pub(super) api: &'a ApiState,
+    pub(super) replica: &'a ReplicaHandle,
     pub(super) port: &'a ZooKeeperPort,
     pub(super) slot: &'a Slot,
     pub(super) footprint: &'a Arc<Footprint>,
@@ -109,8 +109,8 @@ impl Accepted<'_> {
     }
 
     pub(super) fn is_serving(&self) -> bool {
-        let contact = &self.api.contact;
-        witness::refusal(self.api).is_none()
+        let contact = &self.replica.contact;
+        witness::refusal(self.replica).is_none()
             && !contact.is_cut_off()
             && contact.check_lag(WATCH_LAG_MAX).is_ok()
     }
@@ -131,7 +131,7 @@ impl Accepted<'_> {
             connection: Connection::new(self.peer.clone(), clock::now()),
             input: Input {
                 bytes: first.to_vec(),
-                intake: Intake::new(&self.api.calls.admission, Budget::Other, held),
+                intake: Intake::new(&self.replica.calls.admission, Budget::Other, held),
                 paused_until: Time::ZERO,
                 limited_until: Time::ZERO,
             },
@@ -141,7 +141,7 @@ impl Accepted<'_> {
             watches: 0,
         };
         let Err(ended) = driver.run(stream).await;
-        (self.port).note_end(self.api, self.peer.address, &self.peer.user, &ended);
+        (self.port).note_end(self.replica, self.peer.address, &self.peer.user, &ended);
         match ended {
             Ended::Protocol(Closed::Unanswered(_)) => Vec::new(),
             Ended::Protocol(_) => driver.output.bytes.split_off(driver.written),
@@ -155,17 +155,20 @@ impl Accepted<'_> {
         let request = match call {
             Call::KeepAlive { session, seq } => {
                 let request = Request::KeepAlive { session, seq };
-                return (self.api.calls.ask(request).await, true);
+                return (self.replica.calls.ask(request).await, true);
             }
             Call::Read => Request::Read,
             Call::Propose(key, command) => {
                 let (user, trace) = (self.peer.user.clone(), TraceId::default());
-                self.api.proposal(user, trace, key, CONTRACT, *command)
+                self.replica.proposal(user, trace, key, CONTRACT, *command)
             }
         };
-        let response = self.api.calls.call(context, request).await;
+        let response = self.replica.calls.call(context, request).await;
         if let Response::Applied { index, .. } | Response::ReadAt { index } = response {
-            self.api.publisher.reached(index, Default::default()).await;
+            self.replica
+                .publisher
+                .reached(index, Default::default())
+                .await;
         }
         (response, false)
     }
@@ -261,9 +264,12 @@ impl Driver<'_> {
     /// Passes whole frames to the connection. Says whether to read more.
     fn take_frames(&mut self, now: Time) -> Result<bool, Closed> {
         let Accepted {
-            api, port, peer, ..
+            replica,
+            port,
+            peer,
+            ..
         } = self.accepted;
-        let (version, admission) = (api.publisher.version(), &api.calls.admission);
+        let (version, admission) = (replica.version(), &replica.calls.admission);
         let (input, mut taken, mut requests) = (&mut self.input, 0, 0);
         let mut next_bytes = 0;
         while now >= input.paused_until
@@ -288,7 +294,7 @@ impl Driver<'_> {
                 now >= input.limited_until
             });
         }
-        api.metrics.zookeeper_requests.increment(requests);
+        replica.metrics.zookeeper_requests.increment(requests);
         input.bytes.drain(..taken);
         shrink(&mut input.bytes);
         input.count(now, self.connection.queued_bytes() + next_bytes);
@@ -303,30 +309,34 @@ impl Driver<'_> {
 
     fn advance(&mut self, now: Time) -> Result<Time, Ended> {
         let Accepted {
-            api, port, peer, ..
+            replica,
+            port,
+            peer,
+            ..
         } = self.accepted;
         let (had_session, before) = (self.connection.session().is_some(), self.output.bytes.len());
-        let (advanced, watches, timeout_ms) = port.hub.with(&api.publisher, |state, watches| {
-            let is_full = super::is_full(api, state);
-            let mut view = View {
-                state,
-                watches,
-                is_full,
-            };
-            // The lock may have taken long, and an old time would let the connection speak late.
-            let now = now.max(clock::now());
-            let advanced = self.connection.advance(now, &mut view, &mut self.output);
-            let session = self.connection.session();
-            let timeout_ms = session.and_then(|key| Some(state.session(key.id)?.ttl_ms));
-            (advanced, watches.count_of(peer.id), timeout_ms)
-        });
+        let (advanced, watches, timeout_ms) =
+            port.hub.with(&replica.publisher, |state, watches| {
+                let is_full = port.is_full(state);
+                let mut view = View {
+                    state,
+                    watches,
+                    is_full,
+                };
+                // The lock may have taken long, and an old time would let the connection speak late.
+                let now = now.max(clock::now());
+                let advanced = self.connection.advance(now, &mut view, &mut self.output);
+                let session = self.connection.session();
+                let timeout_ms = session.and_then(|key| Some(state.session(key.id)?.ttl_ms));
+                (advanced, watches.count_of(peer.id), timeout_ms)
+            });
         // Keep-alives pass the log, so nothing else shows that reads and events are old. The limit
         // outlasts a change of the leader.
         let lag_max = timeout_ms.map(|ms| WATCH_LAG_MAX.max(Duration::from_millis(ms / 2)));
-        if lag_max.is_some_and(|max| api.contact.check_lag(max).is_err()) {
+        if lag_max.is_some_and(|max| replica.contact.check_lag(max).is_err()) {
             return Err(Ended::Lags);
         }
-        let (admission, unsent) = (&api.calls.admission, self.output.bytes.len());
+        let (admission, unsent) = (&replica.calls.admission, self.output.bytes.len());
         if !had_session
             && self.connection.session().is_some()
             && admission.memory.allows(Use::VitalConnection)

@@ -18,11 +18,11 @@ pub(super) async fn answer(accepted: &Accepted<'_>, first: [u8; 4]) -> Option<St
     if !word.bytes().all(|byte| byte.is_ascii_lowercase()) {
         return None;
     }
-    let Accepted { api, peer, .. } = accepted;
+    let Accepted { replica, peer, .. } = accepted;
     // Until it has caught up, this server may not know of access control.
     let is_serving = accepted.is_serving();
     let may_view = || {
-        let version = api.publisher.version();
+        let version = replica.version();
         (version.state.roles()).allow(&peer.user, Action::View, Some(TREE_SCOPE))
     };
     Some(match word {
@@ -41,18 +41,18 @@ pub(super) async fn answer(accepted: &Accepted<'_>, first: [u8; 4]) -> Option<St
 }
 
 fn mode(accepted: &Accepted<'_>) -> &'static str {
-    let api = accepted.api;
-    let voters = api.membership.borrow().configuration.voters();
-    match api.role.borrow().role {
+    let replica = accepted.replica;
+    let voters = replica.membership.borrow().configuration.voters();
+    match replica.role.borrow().role {
         Role::Leader if voters.len() == 1 => "standalone",
         Role::Leader => "leader",
-        _ if voters.contains(&api.own) => "follower",
+        _ if voters.contains(&replica.own) => "follower",
         _ => "observer",
     }
 }
 
 fn srvr(accepted: &Accepted<'_>, lists_clients: bool) -> String {
-    let version = accepted.api.publisher.version();
+    let version = accepted.replica.version();
     let (tree, (connections, _)) = (version.state.tree(), accepted.port.usage());
     let clients = lists_clients.then(|| {
         let addresses = accepted.port.hub.addresses().into_iter();
@@ -77,17 +77,17 @@ fn conf(accepted: &Accepted<'_>) -> String {
         "clientPort={}\nminSessionTimeout={TIMEOUT_MS_MIN}\nmaxSessionTimeout={}\nserverId={}\n",
         config.listen.port(),
         config.session_timeout_ms_max,
-        accepted.api.own.0,
+        accepted.replica.own.0,
     )
 }
 
 async fn mntr(accepted: &Accepted<'_>) -> String {
-    let (api, mode) = (accepted.api, mode(accepted));
-    let status = api.calls.status().await;
-    let version = api.publisher.version();
+    let (replica, mode) = (accepted.replica, mode(accepted));
+    let status = replica.calls.status().await;
+    let version = replica.version();
     let (tree, (connections, watches)) = (version.state.tree(), accepted.port.usage());
     let mut numbers = vec![
-        ("uptime", api.started.elapsed().as_millis() as u64),
+        ("uptime", replica.started.elapsed().as_millis() as u64),
         ("num_alive_connections", connections as u64),
         ("global_sessions", tree.sessions().len() as u64),
         ("znode_count", tree.count() as u64),
@@ -96,7 +96,7 @@ async fn mntr(accepted: &Accepted<'_>) -> String {
         ("approximate_data_size", tree.size_bytes()),
     ];
     if let Some(status) = status.filter(|_| mode == "leader") {
-        let followers = status.progress.iter().filter(|peer| peer.id != api.own);
+        let followers = status.progress.iter().filter(|peer| peer.id != replica.own);
         let synced = followers
             .clone()
             .filter(|peer| matches!(peer.state, PeerState::Replicate { .. }));

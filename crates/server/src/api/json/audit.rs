@@ -50,7 +50,7 @@ impl Ask {
         let (mut page, subjects, began) = (self.empty_page(), self.subjects()?, Instant::now());
         let (firsts, names) = (
             reader.folder.firsts(),
-            self.api.record.names.borrow().clone(),
+            self.api.audit.names.borrow().clone(),
         );
         let mut end = reader
             .tree
@@ -95,8 +95,8 @@ impl Ask {
         self.allow("")?;
         let state = &self.version.state;
         let before = parse("after", &self.query.after, parse_cursor)?.unwrap_or((u64::MAX, 0));
-        let reader = self.api.record_reader(state).await?;
-        let kept = reader.first_kept(self.api.record.expired_before(state));
+        let reader = self.api.audit_reader(state).await?;
+        let kept = reader.first_kept(self.api.audit.expired_before(state));
         let mut page = json!(self.search(&reader, kept, before)?);
         (page["is_on"], page["first_kept"]) = (json!(state.record().is_recorded()), json!(kept));
         page["commands"] = json!(self.audit_commands());

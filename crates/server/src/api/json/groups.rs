@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::outages::{Seen, newest_rows};
 use super::{Answer, Ask, parse};
-use crate::api::{convert, explain, no_group};
+use crate::api::{explain, no_group};
 use crate::history::interruptions::{has_ended, interrupted};
 
 const CONTENDERS_MAX: usize = 200;
@@ -24,7 +24,7 @@ fn with_pauses<T>(groups: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
 }
 
 pub(super) fn row(group: &Group) -> Value {
-    let state = convert::group_state(group);
+    let state = crate::publish::deltas::group_state(group);
     json!({
         "name": state.name,
         "phase": state.phase,

@@ -134,7 +134,7 @@ impl Ask {
             .map(|seen| Arc::clone(&seen.outage))
             .collect();
         let (api, now_ms) = (&self.api, crate::clock::wall().0);
-        json!(api.history.last_hour(&api.metrics, outages, now_ms))
+        json!(api.history.last_hour(&api.replica.metrics, outages, now_ms))
     }
 
     pub(super) fn outages(&self) -> Answer {

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 
 use super::outages::newest_rows;
 use super::{Answer, Ask};
-use crate::api::{links, overload, shards, warnings};
+use crate::api::{overload, shards, warnings};
 use crate::operation_watch::OperationHealth;
+use crate::warnings::links;
 
 /// As in the alert `QuorateKeySpaceFills`.
 const QUOTA_PERCENT_MAX: u64 = 80;
@@ -42,7 +43,7 @@ impl Ask {
     }
 
     fn are_commits_stalled(&self, status: &Status) -> bool {
-        status.commit < self.api.history.old_log_end().min(status.last)
+        status.commit < self.api.warnings.old_log_end().min(status.last)
     }
 
     fn replication_warnings(&self, status: &Status) -> Vec<Warning> {
@@ -51,10 +52,10 @@ impl Ask {
             self.are_commits_stalled(status)
                 .then(|| Warning::new("commits_stalled", stuck.to_owned())),
         );
-        let known = self.api.membership.borrow().clone();
+        let known = self.api.replica.membership.borrow().clone();
         for (id, member) in known.members() {
             let own = (*id == status.id && status.disk_stalled.is_some()).then(links::disk_stalled);
-            for mut warning in links::reported_by(&self.api, *id).chain(own) {
+            for mut warning in self.api.warnings.reported_by(*id).chain(own) {
                 warning.message = format!("server {}: {}", member.name, warning.message);
                 all.push(warning);
             }
@@ -98,9 +99,9 @@ impl Ask {
     }
 
     fn warnings(&self, status: &Status, operations: Option<OperationHealth>) -> Vec<Warning> {
-        let mut all = warnings::for_console(&self.api, status);
+        let mut all = self.api.warnings.for_console(status);
         for warning in &mut all {
-            warning.message = format!("server {}: {}", self.api.name, warning.message);
+            warning.message = format!("server {}: {}", self.api.replica.name, warning.message);
         }
         all.extend(self.replication_warnings(status));
         if operations.is_none() {

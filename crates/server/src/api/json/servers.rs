@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::outages::newest_rows;
 use super::{Answer, Ask};
-use crate::api::links::{self, SILENCE_MAX};
-use crate::api::{members, warnings};
+use crate::api::members;
+use crate::warnings::links::SILENCE_MAX;
 
 const HISTORY_MAX: usize = 50;
 
@@ -21,7 +21,7 @@ impl Ask {
         }
         match (
             status.progress.iter().find(|it| it.id == id),
-            self.api.peers.path(id),
+            self.api.sources.peers.path(id),
         ) {
             (Some(peer), _) => crate::clock::now().since(peer.heard_at) < SILENCE_MAX,
             (None, Some(path)) => path.answers().await,
@@ -32,14 +32,14 @@ impl Ask {
     /// What is wrong with a server that answers.
     fn problems_of(&self, status: &Status, id: ReplicaId) -> Vec<String> {
         if id != status.id {
-            let seen = links::seen_from_here(&self.api, status, id).into_iter();
+            let seen = self.api.warnings.seen_from_here(status, id).into_iter();
             return seen.map(|warning| warning.message).collect();
         }
         let own = [
             status.leader.is_none().then_some("it has no leader"),
             status.disk_stalled.map(|_| "its disk is stalled"),
         ];
-        let warnings = warnings::for_console(&self.api, status).into_iter();
+        let warnings = self.api.warnings.for_console(status).into_iter();
         let own = own.into_iter().flatten().map(str::to_owned);
         own.chain(warnings.map(|warning| warning.message)).collect()
     }
@@ -54,7 +54,10 @@ impl Ask {
         let is_up = self.is_up(status, member.id).await;
         let problems = match is_up {
             true => self.problems_of(status, member.id),
-            false => vec![format!("it does not answer server {}", self.api.name)],
+            false => vec![format!(
+                "it does not answer server {}",
+                self.api.replica.name
+            )],
         };
         let health = match (is_up, problems.is_empty()) {
             (false, _) => "down",
@@ -62,7 +65,11 @@ impl Ask {
             (true, false) => "warning",
             (true, true) => "healthy",
         };
-        let round_trips = self.api.peers.round_trips(std::time::Instant::now());
+        let round_trips = self
+            .api
+            .sources
+            .peers
+            .round_trips(std::time::Instant::now());
         let round_trip = round_trips.iter().find(|(to, _)| to.0 == member.id.0);
         json!({
             "id": member.id, "name": member.name, "address": member.client_address,
@@ -73,7 +80,7 @@ impl Ask {
     }
 
     fn members(&self) -> Vec<ServerMember> {
-        members::members_of(&self.api.membership.borrow().configuration)
+        members::members_of(&self.api.replica.membership.borrow().configuration)
     }
 
     pub(super) async fn server_rows(&self, status: &Status) -> Vec<Value> {

@@ -26,8 +26,8 @@ use super::Answers;
 use super::answer::{Answer, Pieces};
 use crate::admission::{Admission, Counted, Intake};
 use crate::context::CallContext;
+use crate::etcd::kv_hub::reader::MEMORY_WAIT_MAX;
 use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
-use crate::publish::kv_hub::reader::MEMORY_WAIT_MAX;
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
@@ -67,7 +67,7 @@ impl Service<http::Request<Body>> for WatchService {
             if let Some(answers) = answers {
                 let gateway = is_json.then(Mailbox::default);
                 response.extensions_mut().insert(gateway.clone());
-                let admission = Arc::clone(&etcd.api.calls.admission);
+                let admission = Arc::clone(&etcd.replica.calls.admission);
                 *response.body_mut() =
                     Body::new(StreamBody::new(frames(answers, admission, gateway)));
             }

@@ -1,4 +1,4 @@
-//! A client's socket, which moves bulk data in turns with the [pacer](super::pacer)'s other work.
+//! A client's socket, which moves bulk data in turns with the [pacer](crate::http::pacer)'s other work.
 
 use std::io;
 use std::pin::Pin;
@@ -10,9 +10,9 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 
 use super::FIRST_BYTE_TIMEOUT;
-use super::pacer::{Paced, Pacer};
-use super::slots::Slot;
 use crate::admission::Counted;
+use crate::http::pacer::{Paced, Pacer};
+use crate::http::slots::Slot;
 
 /// The bytes of one turn.
 const TURN_BYTES: usize = 128 << 10;

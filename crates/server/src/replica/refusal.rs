@@ -6,7 +6,7 @@ use quorate_replica::Refusal;
 use quorate_wire::api::{ApiError, ApiErrorKind};
 
 /// A call that was refused without any effect.
-pub(super) fn of(refusal: impl Into<Refusal>) -> ApiError {
+pub(crate) fn of(refusal: impl Into<Refusal>) -> ApiError {
     let refusal = refusal.into();
     let message = refusal.to_string();
     match refusal {
@@ -27,7 +27,7 @@ pub(super) fn of(refusal: impl Into<Refusal>) -> ApiError {
 }
 
 /// A command that changed nothing.
-pub(super) fn of_rejection(rejection: &Rejection) -> ApiError {
+pub(crate) fn of_rejection(rejection: &Rejection) -> ApiError {
     let kind = match rejection {
         Rejection::UnknownGroup { .. } | Rejection::UnknownShards { .. } => {
             ApiErrorKind::UnknownGroup

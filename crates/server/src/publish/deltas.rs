@@ -5,10 +5,10 @@ use std::collections::HashMap;
 
 use quorate_coord::{Event, Group, State, TenureOf};
 use quorate_replica::AppliedEntry;
-use quorate_types::{Cause, GroupKey, GroupName, Phase, Revision};
+use quorate_types::{
+    Cause, FencingToken, GroupKey, GroupName, Phase, ProposedConfiguration, Revision, TenureNumber,
+};
 use quorate_wire::api::{GroupState, WatchItem};
-
-use super::convert;
 
 /// Where a group's state comes from.
 #[derive(Clone)]
@@ -36,11 +36,9 @@ impl Delta {
 
     fn state(&self) -> GroupState {
         match &self.source {
-            Source::Created(key) => convert::group_state_new(key),
-            Source::Transition(to, cause, tenure) => {
-                convert::group_state_after(*to, *cause, tenure)
-            }
-            Source::Before(group) => convert::group_state(group),
+            Source::Created(key) => group_state_new(key),
+            Source::Transition(to, cause, tenure) => group_state_after(*to, *cause, tenure),
+            Source::Before(group) => group_state(group),
         }
     }
 
@@ -109,4 +107,61 @@ pub(crate) fn of(applied: &[AppliedEntry], mut last: HashMap<GroupKey, Source>) 
         }
     }
     deltas
+}
+
+pub(crate) fn group_state(group: &Group) -> GroupState {
+    let tenure = group.tenure.as_ref();
+    let ended = || group.history.last().map(|past| past.cause);
+    GroupState {
+        name: group.key.name.clone(),
+        incarnation: group.key.created,
+        phase: group.phase,
+        tenure: group.number_last,
+        token: group.token_last,
+        node: tenure.and_then(|tenure| tenure.node.clone()),
+        session: tenure.and_then(|tenure| tenure.holder),
+        configuration: tenure
+            .map(|tenure| (*tenure.configuration).clone())
+            .unwrap_or_default(),
+        vacancy: if group.phase == Phase::Vacant {
+            ended()
+        } else {
+            None
+        },
+    }
+}
+
+/// The state of a group after a transition.
+fn group_state_after(to: Phase, why: Cause, tenure: &TenureOf) -> GroupState {
+    let vacant = to == Phase::Vacant;
+    GroupState {
+        name: tenure.key.group.clone(),
+        incarnation: tenure.key.incarnation,
+        phase: to,
+        tenure: tenure.key.number,
+        token: tenure.token,
+        node: tenure.node.clone().filter(|_| !vacant),
+        session: tenure.holder.filter(|_| !vacant),
+        configuration: if vacant {
+            ProposedConfiguration::default()
+        } else {
+            (*tenure.configuration).clone()
+        },
+        vacancy: vacant.then_some(why),
+    }
+}
+
+/// The state of a new group.
+fn group_state_new(group: &GroupKey) -> GroupState {
+    GroupState {
+        name: group.name.clone(),
+        incarnation: group.created,
+        phase: Phase::Vacant,
+        tenure: TenureNumber::ZERO,
+        token: FencingToken::ZERO,
+        node: None,
+        session: None,
+        configuration: ProposedConfiguration::default(),
+        vacancy: None,
+    }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_coord::{AuditCommand, Command, State};
+use quorate_coord::State;
 use quorate_record::{Checkpoint, Item, KeyHistory, Subject};
 use quorate_replica::admission::Use;
 use quorate_storage::{RecordNames, RecordReader};
@@ -15,8 +15,9 @@ use quorate_wire::api::{
 };
 
 use super::team_view::TeamView;
-use super::{ApiState, Caller, REACH_TIMEOUT, refusal};
+use super::{Caller, NativeApi, REACH_TIMEOUT, refusal};
 use crate::admission::blocking::read_aside;
+use crate::audit::notes::endorse_keys;
 use crate::context::CallContext;
 use crate::publish::Version;
 
@@ -80,9 +81,9 @@ fn behind(message: impl Into<String>) -> ApiError {
     ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(300)
 }
 
-impl ApiState {
-    pub(super) async fn record_reader(&self, state: &State) -> Result<RecordReader, ApiError> {
-        let reader = tokio::time::timeout(REACH_TIMEOUT, self.record.reader(state)).await;
+impl NativeApi {
+    pub(super) async fn audit_reader(&self, state: &State) -> Result<RecordReader, ApiError> {
+        let reader = tokio::time::timeout(REACH_TIMEOUT, self.audit.reader(state)).await;
         reader.ok().flatten().ok_or_else(|| {
             behind("this server has not written all of the audit log yet: its disk is slow")
         })
@@ -96,7 +97,7 @@ impl ApiState {
         reader: &RecordReader,
         work: impl FnOnce(&RecordReader) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
-        let (admission, reader) = (Arc::clone(&self.calls.admission), reader.clone());
+        let (admission, reader) = (Arc::clone(&self.replica.calls.admission), reader.clone());
         let read = read_aside(admission, user.clone(), context.origin, move || {
             work(&reader)
         });
@@ -104,10 +105,10 @@ impl ApiState {
     }
 
     pub(super) fn damaged(&self, what: &str) -> ApiError {
-        self.record.alarm.notify_one();
+        self.audit.alarm.notify_one();
         behind(format!(
             "the audit log of server {} is damaged or incomplete, until another server can repair it: {what}",
-            self.own
+            self.replica.own
         ))
     }
 
@@ -116,7 +117,7 @@ impl ApiState {
         if state.record().tree().size() > 0 {
             self.check_key(state)?;
         }
-        Ok(Checkpoint::of(self.cluster, state.record().tree()).sign(&self.key))
+        Ok(Checkpoint::of(self.replica.cluster, state.record().tree()).sign(&self.key))
     }
 
     pub(super) async fn read_record(
@@ -153,12 +154,12 @@ impl ApiState {
         team: Option<TeamView>,
     ) -> Result<RecordPage, ApiError> {
         let (state, is_whole) = (&version.state, team.is_none());
-        let reader = self.record_reader(state).await?;
+        let reader = self.audit_reader(state).await?;
         let (names, expired) = (
-            self.record.names.borrow().clone(),
-            self.record.expired_before(state),
+            self.audit.names.borrow().clone(),
+            self.audit.expired_before(state),
         );
-        let admission = Arc::clone(&self.calls.admission);
+        let admission = Arc::clone(&self.replica.calls.admission);
         let read = self.read_files(&caller.context, &caller.principal, &reader, move |reader| {
             let first = reader.first_kept(expired);
             request.from = request.from.max(first);
@@ -197,7 +198,7 @@ impl ApiState {
         request: ProveRecord,
     ) -> Result<RecordProof, ApiError> {
         let version = self.view(caller, request.freshness, Some("")).await?;
-        let reader = self.record_reader(&version.state).await?;
+        let reader = self.audit_reader(&version.state).await?;
         let size = reader.tree.size();
         let (asked, is_there) = match request.what {
             ProvenRecord::Item(number) => (number, number < size),
@@ -233,14 +234,15 @@ impl ApiState {
         request: ListKeys,
     ) -> Result<KeyHistory, ApiError> {
         self.view(caller, request.0, None).await?;
-        self.endorse_keys(&caller.context).await;
+        endorse_keys(&self.replica, &self.key, &caller.context).await;
         // An export made before the others have signed a new key could never be verified.
         let vouched = async {
-            let mut version = self.publisher.version();
+            let mut version = self.replica.version();
             while version.state.members().keys().len() > 1
                 && version.state.record().key_history().awaits_endorsement()
             {
                 version = self
+                    .replica
                     .publisher
                     .reached(version.applied.next(), quorate_types::Revision::ZERO)
                     .await;
@@ -248,14 +250,7 @@ impl ApiState {
         };
         // The others may be gone.
         let _ = tokio::time::timeout(ENDORSEMENT_TIME, vouched).await;
-        let history = Some(
-            self.publisher
-                .version()
-                .state
-                .record()
-                .key_history()
-                .clone(),
-        );
+        let history = Some(self.replica.version().state.record().key_history().clone());
         history
             .filter(|it| it.due_from(&self.key).is_none())
             .ok_or_else(|| behind("this server has not signed the newest keys yet"))
@@ -264,9 +259,9 @@ impl ApiState {
     /// The newest checkpoint whose tree can be read.
     pub(crate) async fn checkpoint(&self) -> Result<String, ApiError> {
         // Before that, its log would seem to have shrunk.
-        self.contact.caught_up().await?;
-        let version = self.publisher.version();
-        self.record_reader(&version.state).await?;
+        self.replica.contact.caught_up().await?;
+        let version = self.replica.version();
+        self.audit_reader(&version.state).await?;
         self.sign_checkpoint(&version.state)
     }
 
@@ -279,7 +274,7 @@ impl ApiState {
         from: u64,
         count: u64,
     ) -> Result<Option<Vec<u8>>, ApiError> {
-        let reader = self.record_reader(&self.publisher.version().state).await?;
+        let reader = self.audit_reader(&self.replica.version().state).await?;
         let needed = 256_u64
             .checked_pow(level)
             .and_then(|each| from.checked_add(count)?.checked_mul(each));
@@ -293,36 +288,5 @@ impl ApiState {
             .await?
             .ok_or_else(|| self.damaged("the tile is wrong"))?;
         Ok(Some(hashes.iter().flat_map(|hash| hash.0).collect()))
-    }
-
-    /// Adds a `transfer-leader` request to the audit log. A failure does not block the transfer,
-    /// because operators use it to replace a leader that cannot commit.
-    pub(crate) async fn record_transfer(
-        &self,
-        context: &CallContext,
-        user: Principal,
-        to: Option<quorate_types::ReplicaId>,
-    ) {
-        // A transfer to a server that cannot lead is refused, so do not record it.
-        let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
-        if may_lead && self.publisher.version().state.record().is_recorded() {
-            let recording = self.propose_as(
-                context,
-                user,
-                Command::Audit(AuditCommand::TransferLeader(to)),
-            );
-            let _ = tokio::time::timeout(std::time::Duration::from_secs(1), recording).await;
-        }
-    }
-
-    /// Records that a user downloads a snapshot. Without that, the download must not begin.
-    pub(crate) async fn record_download(
-        &self,
-        context: &CallContext,
-        state: &State,
-        user: Principal,
-    ) -> bool {
-        let command = Command::Audit(AuditCommand::DownloadSnapshot);
-        !state.record().is_recorded() || self.propose_as(context, user, command).await
     }
 }

@@ -1,20 +1,17 @@
-//! What this server adds to the audit log by itself: the calls that it has denied, and its
-//! endorsement of the servers' keys.
+//! Adds to the audit log what no command records by itself: denied calls, transfers of the
+//! leadership, and downloads of snapshots.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Mutex;
 
-use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply};
+use quorate_coord::{AuditCommand, Command, Outcome, Rejection, Reply, State};
 use quorate_types::Principal;
-use tokio::time::{Instant, sleep};
 
-use crate::api::ApiState;
+use super::ReplicaHandle;
 use crate::context::CallContext;
 
 /// A server records this many different denials in each interval, and counts the others.
 const DENIALS_MAX: usize = 20;
-const DENIALS_INTERVAL: Duration = Duration::from_secs(10);
 const CALL_BYTES_MAX: usize = 512;
 
 /// Counts by user and call.
@@ -43,7 +40,7 @@ impl Denials {
     }
 }
 
-impl ApiState {
+impl ReplicaHandle {
     pub(crate) fn note_denied(&self, user: &Principal, call: &str) {
         self.metrics.calls_denied.increment(1);
         self.note_refused(user, call);
@@ -52,7 +49,7 @@ impl ApiState {
     /// Records a refused call. Membership changes need this, since they are logged before they are
     /// tried.
     pub(crate) fn note_refused(&self, user: &Principal, call: &str) {
-        let state = &self.publisher.version().state;
+        let state = &self.version().state;
         if state.record().is_recorded() {
             self.denials.add(Some(user.clone()), call, 1);
         }
@@ -91,32 +88,35 @@ impl ApiState {
         has_some
     }
 
-    /// Signs the history of keys, if it has grown. False if that is still to be done.
-    pub(crate) async fn endorse_keys(&self, context: &CallContext) -> bool {
-        let Some(due) = self
-            .publisher
-            .version()
-            .state
-            .record()
-            .key_history()
-            .due_from(&self.key)
-        else {
-            return true;
-        };
-        let endorse = AuditCommand::Endorse(Box::new((self.key.public(), due)));
-        self.propose_own(context, Command::Audit(endorse)).await
-    }
-}
-
-/// Runs until it is dropped.
-pub(crate) async fn propose_forever(api: Arc<ApiState>) {
-    let (mut readable, mut due) = (api.record.readable.clone(), Instant::now());
-    while readable.wait_for(|items| *items > 0).await.is_ok() {
-        api.endorse_keys(&CallContext::NONE).await;
-        if Instant::now() >= due && api.record_denials().await {
-            due = Instant::now() + DENIALS_INTERVAL;
+    /// Adds a `transfer-leader` request to the audit log. A failure does not block the transfer,
+    /// because operators use it to replace a leader that cannot commit.
+    pub(crate) async fn record_transfer(
+        &self,
+        context: &CallContext,
+        user: Principal,
+        to: Option<quorate_types::ReplicaId>,
+    ) {
+        // A transfer to a server that cannot lead is refused, so do not record it.
+        let may_lead = to.is_none_or(|it| self.membership.borrow().configuration.may_lead(it));
+        if may_lead && self.version().state.record().is_recorded() {
+            let recording = self.propose_as(
+                context,
+                user,
+                Command::Audit(AuditCommand::TransferLeader(to)),
+            );
+            let _ = tokio::time::timeout(std::time::Duration::from_secs(1), recording).await;
         }
-        sleep(Duration::from_secs(1)).await;
+    }
+
+    /// Records that a user downloads a snapshot. Without that, the download must not begin.
+    pub(crate) async fn record_download(
+        &self,
+        context: &CallContext,
+        state: &State,
+        user: Principal,
+    ) -> bool {
+        let command = Command::Audit(AuditCommand::DownloadSnapshot);
+        !state.record().is_recorded() || self.propose_as(context, user, command).await
     }
 }
 

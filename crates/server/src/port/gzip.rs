@@ -11,10 +11,10 @@ use futures_util::{StreamExt, stream};
 use quorate_wire::api::MESSAGE_BYTES_MAX;
 use tonic::Status;
 
-use super::refusal;
-use super::request_size::PREFIX_BYTES;
 use crate::admission::Overloaded;
 use crate::http::headers::GRPC_ENCODING;
+use crate::http::refusal;
+use crate::http::request_size::PREFIX_BYTES;
 
 pub(super) fn is_used(headers: &HeaderMap) -> bool {
     headers.get(&GRPC_ENCODING).is_some_and(|it| it == "gzip")

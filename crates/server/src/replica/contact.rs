@@ -10,7 +10,7 @@ use quorate_wire::api::{ApiError, ApiErrorKind};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use crate::api::ApiState;
+use super::ReplicaHandle;
 use crate::context::CallContext;
 
 /// How long calls and streams continue without a leader: three of etcd's default election timeouts.
@@ -210,23 +210,30 @@ fn cut_off() -> ApiError {
     ApiError::new(ApiErrorKind::NoLeader, message).retry_after_ms(100)
 }
 
+/// A change of this server's contact with the cluster.
+pub(crate) enum ContactEvent {
+    /// A quorum has confirmed a read, and this server has applied all entries before it.
+    QuorumConfirmed,
+    /// This server had caught up, and has given up on its leader.
+    LeaderLost,
+}
+
 /// Runs until the server stops.
-pub(crate) async fn follow_forever(api: Arc<ApiState>) {
+pub(crate) async fn follow_forever(replica: Arc<ReplicaHandle>, notify: impl Fn(ContactEvent)) {
     let catching_up = async {
-        let (mut role, mut members) = (api.role.clone(), api.membership.clone());
+        let (mut role, mut members) = (replica.role.clone(), replica.membership.clone());
         // A witness has no state to catch up.
         while (members
-            .wait_for(|it| !it.configuration.is_witness(api.own))
+            .wait_for(|it| !it.configuration.is_witness(replica.own))
             .await)
             .is_ok()
             && role.wait_for(|it| it.leader.is_some()).await.is_ok()
         {
             let began = Instant::now();
-            if let Ok(index) = api.read_index(&CallContext::NONE).await {
-                drop(api.publisher.reached(index, Revision::ZERO).await);
-                api.overdue.forget_applied(&api.publisher.version().state);
-                api.contact.note_caught_up(began);
-                crate::history::on_quorum_confirmed(&api);
+            if let Ok(index) = replica.read_index(&CallContext::NONE).await {
+                drop(replica.publisher.reached(index, Revision::ZERO).await);
+                replica.contact.note_caught_up(began);
+                notify(ContactEvent::QuorumConfirmed);
                 sleep_until(began + CHECK_INTERVAL).await;
                 continue;
             }
@@ -236,27 +243,30 @@ pub(crate) async fn follow_forever(api: Arc<ApiState>) {
     let counting = async {
         loop {
             sleep(CHECK_INTERVAL).await;
-            api.contact.count_interval();
+            replica.contact.count_interval();
         }
     };
     tokio::select! {
-        _ = async { tokio::join!(catching_up, follow_leader(&api)) } => {}
+        _ = async { tokio::join!(catching_up, follow_leader(&replica, &notify)) } => {}
         () = counting => {}
     }
 }
 
-async fn follow_leader(api: &ApiState) -> Result<Infallible, watch::error::RecvError> {
-    let mut role = api.role.clone();
+async fn follow_leader(
+    replica: &ReplicaHandle,
+    notify: &impl Fn(ContactEvent),
+) -> Result<Infallible, watch::error::RecvError> {
+    let mut role = replica.role.clone();
     loop {
         role.wait_for(|it| it.leader.is_none()).await?;
         let lost_at = Some(Instant::now());
-        if api.contact.has_caught_up() {
-            crate::history::on_leader_lost(api);
+        if replica.contact.has_caught_up() {
+            notify(ContactEvent::LeaderLost);
         }
-        (api.contact.0).send_modify(|it| (it.lost_at, it.intervals_behind) = (lost_at, 0));
+        (replica.contact.0).send_modify(|it| (it.lost_at, it.intervals_behind) = (lost_at, 0));
         role.wait_for(|it| it.leader.is_some()).await?;
         let found_at = Some(Instant::now());
-        (api.contact.0).send_modify(|it| (it.lost_at, it.found_at) = (None, found_at));
+        (replica.contact.0).send_modify(|it| (it.lost_at, it.found_at) = (None, found_at));
     }
 }
 

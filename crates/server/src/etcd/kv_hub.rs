@@ -305,7 +305,7 @@ mod tests {
     use super::*;
     use crate::admission::memory::Memory;
     use crate::admission::read_ahead::ReadAhead;
-    use crate::etcd::space::{Space, put};
+    use crate::publish::space::{Space, put};
     use quorate_replica::admission::Budget;
 
     fn range(key: &str, end: &str) -> KeyRange {

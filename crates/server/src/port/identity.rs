@@ -6,19 +6,19 @@ use quorate_types::{ClusterIdentity, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 use quorate_wire::{IDENTITY_HEADER, IDENTITY_UNKNOWN, identity_value};
 
-use super::refusal::json_error;
-use crate::api::ApiState;
 use crate::context::CallContext;
+use crate::http::refusal::json_error;
 use crate::policy::{Policy, Tag};
+use crate::replica::ReplicaHandle;
 use crate::witness;
 
-fn own(api: &ApiState) -> Option<ClusterIdentity> {
-    api.publisher.version().state.identity()
+fn own(replica: &ReplicaHandle) -> Option<ClusterIdentity> {
+    replica.version().state.identity()
 }
 
 /// Adds this cluster's identity to an answer.
-pub(super) fn tell(api: &ApiState, response: &mut Response) {
-    let value = identity_value(own(api));
+pub(super) fn tell(replica: &ReplicaHandle, response: &mut Response) {
+    let value = identity_value(own(replica));
     response.headers_mut().insert(&IDENTITY_HEADER, value);
 }
 
@@ -30,7 +30,7 @@ pub(super) fn expected_by<'a>(headers: &'a HeaderMap, policy: &Policy) -> Option
 
 /// Checks the header of a request.
 pub(super) async fn check(
-    api: &ApiState,
+    replica: &ReplicaHandle,
     policy: &Policy,
     value: &HeaderValue,
 ) -> Result<(), ApiError> {
@@ -39,17 +39,17 @@ pub(super) async fn check(
     }
     let expected: ClusterIdentity = (value.to_str().unwrap_or_default().parse())
         .map_err(|error| ApiError::invalid(format!("header `{IDENTITY_HEADER}`: {error}")))?;
-    if own(api).is_none() {
+    if own(replica).is_none() {
         // Operators must see a server that cannot tell, and change nothing by that.
         let is_diagnosis = policy.has(Tag::Diagnosis);
-        if is_diagnosis && api.role.borrow().leader.is_none() {
+        if is_diagnosis && replica.role.borrow().leader.is_none() {
             return Ok(());
         }
-        if let Err(error) = Box::pin(catch_up(api)).await {
+        if let Err(error) = Box::pin(catch_up(replica)).await {
             return if is_diagnosis { Ok(()) } else { Err(error) };
         }
     }
-    let found = match own(api) {
+    let found = match own(replica) {
         Some(own) if own == expected => return Ok(()),
         Some(own) => format!("its identity is {own}"),
         None => "it has no identity yet".to_owned(),
@@ -60,14 +60,14 @@ pub(super) async fn check(
 }
 
 /// A server that has just started or joined may not have applied the entry with the identity.
-async fn catch_up(api: &ApiState) -> Result<(), ApiError> {
-    witness::refusal(api).map_or(Ok(()), Err)?;
+async fn catch_up(replica: &ReplicaHandle) -> Result<(), ApiError> {
+    witness::refusal(replica).map_or(Ok(()), Err)?;
     let read = async {
-        let index = api.read_index(&CallContext::NONE).await?;
-        api.reach(index, Revision::ZERO).await
+        let index = replica.read_index(&CallContext::NONE).await?;
+        replica.reach(index, Revision::ZERO).await
     };
-    let has_identity = |_: &_| own(api).is_some();
-    let read = api.contact.unless(has_identity, read).await;
+    let has_identity = |_: &_| own(replica).is_some();
+    let read = replica.contact.unless(has_identity, read).await;
     read.transpose().map(drop)
 }
 

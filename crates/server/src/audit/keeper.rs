@@ -13,10 +13,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::blocking;
 use super::exchange::{Exchange, Fetcher};
 use super::retention::{delete_expired, expired_at_level2};
-use crate::api::ApiState;
 use crate::clock;
-use crate::contact::NO_LEADER_TIME;
-use crate::threads::record::Recorder;
+use crate::replica::ReplicaHandle;
+use crate::replica::contact::NO_LEADER_TIME;
+use crate::threads::audit::Recorder;
 
 /// How often files that have changed are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -75,13 +75,13 @@ impl Keeper {
     }
 
     /// Runs until the task is dropped.
-    pub(crate) async fn run_forever(mut self, api: Arc<ApiState>) {
+    pub(crate) async fn run_forever(mut self, replica: Arc<ReplicaHandle>) {
         let mut view = self.exchange.view.clone();
         let mut scrubbed = Instant::now();
         while view.readable.wait_for(|items| *items > 0).await.is_ok() {
             let since = Instant::now();
-            let has_caught_up = api.contact.has_caught_up();
-            let is_replaying = !has_caught_up && api.contact.check(NO_LEADER_TIME).is_ok();
+            let has_caught_up = replica.contact.has_caught_up();
+            let is_replaying = !has_caught_up && replica.contact.check(NO_LEADER_TIME).is_ok();
             let round = self.round(has_caught_up).await;
             let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
             let is_whole = round.unwrap_or_else(|error| {
@@ -91,7 +91,7 @@ impl Keeper {
             view.whole_at.send_replace(is_whole.then_some(since));
             // A replay may not have reached the retention that explains missing files.
             let is_damaged = !is_whole && !is_replaying;
-            api.metrics.audit_damaged.set(f64::from(is_damaged));
+            replica.metrics.audit_damaged.set(f64::from(is_damaged));
             if view.is_damaged.send_replace(is_damaged) && is_whole {
                 tracing::info!("the audit log is whole again");
             }

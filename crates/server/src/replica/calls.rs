@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 
 use crate::admission::{Admission, Origin, Permit, sharer};
 use crate::context::CallContext;
+use crate::inbox::{Call, Inbox, Responder};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
-use crate::threads::inbox::{Call, Inbox, Responder};
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -5,7 +5,7 @@ pub(crate) mod exchange;
 pub(crate) mod keeper;
 pub(crate) mod notes;
 mod removal;
-pub(crate) mod repair;
+mod repair;
 mod retention;
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use tokio::sync::{Notify, watch};
 
 /// What readers share with the keeper.
 #[derive(Clone)]
-pub(crate) struct RecordView {
+pub(crate) struct AuditView {
     folder: RecordFolder,
     /// How many items were written.
     pub(crate) readable: watch::Receiver<u64>,
@@ -38,7 +38,7 @@ pub(crate) struct RecordView {
     expired_at_level2: watch::Sender<WallTime>,
 }
 
-impl RecordView {
+impl AuditView {
     pub(crate) fn new(folder: RecordFolder, readable: watch::Receiver<u64>) -> Self {
         Self {
             folder,

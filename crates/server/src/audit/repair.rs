@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 
-use quorate_record::{Frontier, Hash, hash_of};
+use quorate_record::{Frontier, Hash};
 use quorate_replica::RecordPart;
 use quorate_storage::{MISSING_HASH, RECORD_FILE_BYTES, RecordReader, StorageError};
 use quorate_types::ReplicaId;
 
 use super::blocking;
-use super::exchange::{Fetcher, HASHES_TOGETHER, Pieces};
+use super::exchange::{Fetcher, Pieces};
+use crate::data::audit_hashes::{HASHES_TOGETHER, extended, hash_items};
 
 /// One guess at where the right hashes are.
 #[derive(Clone, Copy)]
@@ -17,23 +18,6 @@ struct Source {
     peer: Option<ReplicaId>,
     /// Whether stored hashes are replaced too, or only the missing ones.
     replaces: bool,
-}
-
-/// The hashes of this server's items in a range, where it has them.
-fn hash_items(reader: &RecordReader, range: Range<u64>) -> Vec<Hash> {
-    let mut hashes = vec![MISSING_HASH; (range.end - range.start) as usize];
-    let firsts = reader
-        .folder
-        .firsts()
-        .into_iter()
-        .filter(|it| range.contains(it));
-    for from in std::iter::once(range.start).chain(firsts) {
-        let places = hashes[(from - range.start) as usize..].iter_mut();
-        places
-            .zip(reader.folder.read_from(from))
-            .for_each(|(hash, item)| *hash = hash_of(&item));
-    }
-    hashes
 }
 
 /// The backup's hashes in a range, and beyond those the hashes of this server's items.
@@ -51,25 +35,6 @@ fn backup_items(reader: &RecordReader, from: u64) -> Option<Pieces> {
         .chain(later)
         .map(|first| (first, reader.proven(first, backup.read_from(first))))
         .find(|(_, items)| !items.is_empty())
-}
-
-/// Recomputes the hash files of a stopped server from its audit items. Writes them only if the
-/// result matches the root hash in the server's state.
-pub(crate) fn rebuild_hashes(reader: &RecordReader) -> Result<(), StorageError> {
-    let size = reader.tree.size();
-    // The hashes may not fit into memory, so they are computed twice.
-    let mut chunks = (0..size).step_by(HASHES_TOGETHER as usize).map(|from| {
-        let count = HASHES_TOGETHER.min(size - from);
-        let stored = reader.folder.read_hashes(0, from, count).into_iter();
-        let pairs = stored.zip(hash_items(reader, from..from + count));
-        let best = pairs.map(|(old, new)| if new == MISSING_HASH { old } else { new });
-        (from, Vec::from_iter(best))
-    });
-    let tree = (chunks.clone()).fold(Frontier::default(), |tree, it| extended(tree, &it.1));
-    match tree == reader.tree {
-        true => chunks.try_for_each(|(from, hashes)| reader.folder.write_hashes(from, &hashes)),
-        false => Ok(()),
-    }
 }
 
 impl Fetcher {
@@ -195,9 +160,4 @@ impl Fetcher {
         }
         Ok(is_whole)
     }
-}
-
-fn extended(mut tree: Frontier, hashes: &[Hash]) -> Frontier {
-    hashes.iter().for_each(|it| tree.add(*it));
-    tree
 }

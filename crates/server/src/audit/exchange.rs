@@ -10,15 +10,13 @@ use quorate_types::ReplicaId;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use super::{RecordView, blocking};
+use super::{AuditView, blocking};
+use crate::data::audit_hashes::HASHES_TOGETHER;
 use crate::membership::Known;
 use crate::peer::Peers;
 use crate::publish::Publisher;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many hashes are sent at once.
-pub(super) const HASHES_TOGETHER: u64 = 16_384;
-
 /// Items or hashes, with the number of the first. It is a later one if the peer lacks some.
 pub(super) type Pieces = (u64, Vec<Vec<u8>>);
 /// The peer, the part, and the first number that was asked for.
@@ -27,7 +25,7 @@ type Question = (ReplicaId, RecordPart, u64);
 /// Takes the peers' messages about the audit log.
 #[derive(Clone)]
 pub(crate) struct Exchange {
-    pub(crate) view: RecordView,
+    pub(crate) view: AuditView,
     pub(super) publisher: Arc<Publisher>,
     peers: Arc<Peers>,
     answers: mpsc::Sender<(Question, Pieces)>,
@@ -73,7 +71,7 @@ impl Exchange {
     pub(crate) fn new(
         own: ReplicaId,
         known: watch::Receiver<Arc<Known>>,
-        view: RecordView,
+        view: AuditView,
         publisher: Arc<Publisher>,
         peers: Arc<Peers>,
     ) -> (Self, Fetcher) {

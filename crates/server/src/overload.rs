@@ -1,5 +1,7 @@
 //! Keeps admission's view of this server up to date, and tells the cluster of an overload.
 
+mod trailing;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,9 +12,10 @@ use quorate_types::{ClusterMode, Revision};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::cgroup::Cgroups;
-use super::trailing::{self, Trailing};
-use crate::api::ApiState;
+use self::trailing::Trailing;
+use crate::admission::cgroup::Cgroups;
+use crate::peer::Peers;
+use crate::replica::ReplicaHandle;
 use crate::throttle::Throttle;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
@@ -30,19 +33,19 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 const USERS_MAX: usize = 100;
 
 /// Runs until it is dropped.
-pub(crate) async fn follow_forever(api: Arc<ApiState>) {
+pub(crate) async fn follow_forever(replica: Arc<ReplicaHandle>, peers: Arc<Peers>) {
     tokio::join!(
-        sample_memory(&api),
-        end_slow_streams(&api),
-        sample_groups(&api),
-        sample_queues(&api),
-        sample_lag(&api),
-        report(&api)
+        sample_memory(&replica),
+        end_slow_streams(&replica),
+        sample_groups(&replica),
+        sample_queues(&replica, &peers),
+        sample_lag(&replica),
+        report(&replica)
     );
 }
 
-async fn sample_memory(api: &ApiState) {
-    let memory = &api.calls.admission.memory;
+async fn sample_memory(replica: &ReplicaHandle) {
+    let memory = &replica.calls.admission.memory;
     loop {
         // A container's limit can be changed while it runs.
         let cgroups = Cgroups::find();
@@ -52,10 +55,10 @@ async fn sample_memory(api: &ApiState) {
         let began = Instant::now();
         while began.elapsed() < LIMIT_INTERVAL {
             memory.set_limit(cgroups.limit());
-            api.calls.admission.footprints.check_memory();
-            memory.note_leased_keys(api.publisher.version().state.kv().leased_key_count());
+            replica.calls.admission.footprints.check_memory();
+            memory.note_leased_keys(replica.version().state.kv().leased_key_count());
             let ledger = memory.ledger();
-            (api.metrics.memory_limit_bytes).set(ledger.limit.unwrap_or(0) as f64);
+            (replica.metrics.memory_limit_bytes).set(ledger.limit.unwrap_or(0) as f64);
             let is_ample = (ledger.limit).is_none_or(|limit| limit > ledger.in_use() + AMPLE_BYTES);
             sleep(if is_ample {
                 LIMIT_INTERVAL
@@ -68,18 +71,18 @@ async fn sample_memory(api: &ApiState) {
 }
 
 /// Ends the streams of slow readers once memory is half full, or others cannot catch up.
-async fn end_slow_streams(api: &ApiState) {
-    let (admission, warnings) = (&api.calls.admission, Throttle::default());
+async fn end_slow_streams(replica: &ReplicaHandle) {
+    let (admission, warnings) = (&replica.calls.admission, Throttle::default());
     loop {
         sleep(STREAMS_INTERVAL).await;
         let streams = Arc::clone(&admission.slow_streams);
-        streams.note_compacted(api.publisher.version().state.kv().compacted());
+        streams.note_compacted(replica.version().state.kv().compacted());
         let are_others_refused = !admission.memory.allows(Use::LaggingStreams);
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
         if !admission.memory.allows(Use::SlowStreams)
             && let Ok(count @ 1..) = spawn_blocking(end_slow).await
         {
-            api.metrics.http_slow_streams.increment(count as u64);
+            replica.metrics.http_slow_streams.increment(count as u64);
             if warnings.allows() {
                 tracing::warn!(
                     count,
@@ -91,11 +94,11 @@ async fn end_slow_streams(api: &ApiState) {
 }
 
 /// Keeps the reserve for elections, and the size of the groups in a snapshot, up to date.
-async fn sample_groups(api: &ApiState) {
-    let (memory, mut seen) = (&api.calls.admission.memory, None);
-    let mut changes = api.publisher.changes();
+async fn sample_groups(replica: &ReplicaHandle) {
+    let (memory, mut seen) = (&replica.calls.admission.memory, None);
+    let mut changes = replica.publisher.changes();
     loop {
-        let (began, version) = (Instant::now(), api.publisher.version());
+        let (began, version) = (Instant::now(), replica.version());
         let revision = version.state.revision();
         let measure = move || {
             let state = &version.state;
@@ -126,11 +129,11 @@ fn release_free_pages() {
 }
 
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
-async fn sample_lag(api: &ApiState) {
-    let mut changes = api.publisher.changes();
+async fn sample_lag(replica: &ReplicaHandle) {
+    let mut changes = replica.publisher.changes();
     let (mut trailing, mut is_outrun) = (Trailing::default(), false);
     while is_outrun || changes.changed().await.is_ok() {
-        let Some(status) = api.calls.status().await else {
+        let Some(status) = replica.calls.status().await else {
             return;
         };
         // A flood could compact the log behind each snapshot before that has arrived.
@@ -138,8 +141,8 @@ async fn sample_lag(api: &ApiState) {
             matches!(peer.state, PeerState::Snapshot { .. })
                 && crate::clock::now().since(peer.heard_at) < PEER_SILENCE_MAX
         });
-        let round_trip = api.calls.admission.round_trip();
-        let configuration = Arc::clone(&api.membership.borrow().configuration);
+        let round_trip = replica.calls.admission.round_trip();
+        let configuration = Arc::clone(&replica.membership.borrow().configuration);
         let voters = (status.progress.iter())
             .filter(|peer| configuration.is_voter(peer.id) && !configuration.is_drained(peer.id));
         let stored = voters.clone().map(|peer| (peer.id, peer.matched));
@@ -147,17 +150,23 @@ async fn sample_lag(api: &ApiState) {
         let mut silences = voters.map(|peer| crate::clock::now().since(peer.heard_at));
         let is_away = silences.any(|silence| trailing::is_briefly_away(silence, round_trip));
         is_outrun = sends_snapshot || trails || is_away;
-        if is_outrun && api.publisher.version().state.overload().mode() == ClusterMode::Degraded {
-            api.calls.admission.memory.lag.note_outrun(Instant::now());
+        if is_outrun && replica.version().state.overload().mode() == ClusterMode::Degraded {
+            replica
+                .calls
+                .admission
+                .memory
+                .lag
+                .note_outrun(Instant::now());
         }
         let (since, mut applied) = (
             Instant::now(),
-            std::pin::pin!(api.publisher.reached(status.commit, Revision::ZERO)),
+            std::pin::pin!(replica.publisher.reached(status.commit, Revision::ZERO)),
         );
-        while crate::witness::refusal(api).is_none()
+        while crate::witness::refusal(replica).is_none()
             && timeout(LAG_INTERVAL, &mut applied).await.is_err()
         {
-            api.calls
+            replica
+                .calls
                 .admission
                 .memory
                 .lag
@@ -167,18 +176,20 @@ async fn sample_lag(api: &ApiState) {
     }
 }
 
-async fn sample_queues(api: &ApiState) {
-    let (admission, mut was_overloaded) = (&api.calls.admission, false);
+async fn sample_queues(replica: &ReplicaHandle, peers: &Peers) {
+    let (admission, mut was_overloaded) = (&replica.calls.admission, false);
     let mut users = BTreeMap::new();
     loop {
         sleep(Duration::from_secs(1)).await;
-        let round_trips = api.peers.round_trips(Instant::now());
+        let round_trips = peers.round_trips(Instant::now());
         let farthest = round_trips.iter().map(|(_, trip)| trip.least).max();
         admission.note_round_trip(farthest.unwrap_or_default());
-        api.contact.note_round_trip(farthest.unwrap_or_default());
+        replica
+            .contact
+            .note_round_trip(farthest.unwrap_or_default());
         admission.footprints.update_metric();
         let overload = admission.overload();
-        api.metrics.overloaded.set(u8::from(overload.is_some()));
+        replica.metrics.overloaded.set(u8::from(overload.is_some()));
         users.values_mut().for_each(|requests| *requests = 0);
         for (flow, requests) in overload.iter().flat_map(|_| admission.heaviest()) {
             if users.len() < USERS_MAX || users.contains_key(&flow.user) {
@@ -186,7 +197,7 @@ async fn sample_queues(api: &ApiState) {
             }
         }
         for (user, requests) in &users {
-            (api.metrics.heaviest_caller(user.as_str())).set(*requests as f64);
+            (replica.metrics.heaviest_caller(user.as_str())).set(*requests as f64);
         }
         match (
             std::mem::replace(&mut was_overloaded, overload.is_some()),
@@ -199,17 +210,20 @@ async fn sample_queues(api: &ApiState) {
     }
 }
 
-async fn report(api: &ApiState) {
+async fn report(replica: &ReplicaHandle) {
     loop {
         sleep(REPORT_INTERVAL).await;
-        let leads = api.role.borrow().role == Role::Leader;
+        let leads = replica.role.borrow().role == Role::Leader;
         let due = {
-            let version = api.publisher.version();
-            let (why, now) = (api.calls.admission.overload(), version.cluster_time_now());
-            (version.state.overload()).due_report((api.own, leads), why, now)
+            let version = replica.version();
+            let (why, now) = (
+                replica.calls.admission.overload(),
+                version.cluster_time_now(),
+            );
+            (version.state.overload()).due_report((replica.own, leads), why, now)
         };
         if let Some(command) = due {
-            api.report_load(command).await;
+            replica.report_load(command).await;
         }
     }
 }

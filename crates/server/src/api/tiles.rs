@@ -1,4 +1,4 @@
-//! The record's tree over HTTP in the formats of C2SP (`tlog-tiles`), for the tools of other
+//! The audit log's tree over HTTP in the formats of C2SP (`tlog-tiles`), for the tools of other
 //! transparency logs.
 
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use axum::{Extension, Router, middleware};
 use quorate_types::{Action, Principal};
 use quorate_wire::api::{ApiError, ApiErrorKind};
 
-use crate::api::ApiState;
+use super::NativeApi;
 use crate::context::CallContext;
 use crate::{access, witness};
 
 /// How many hashes a full tile has.
 const WIDTH: u64 = 256;
 
-pub(super) fn routes(api: &Arc<ApiState>) -> Router {
+pub(super) fn routes(api: &Arc<NativeApi>) -> Router {
     Router::new()
         .route("/record/checkpoint", get(checkpoint))
         .route("/record/tile/{*tile}", get(tile))
@@ -35,25 +35,25 @@ fn refused(error: &ApiError) -> Response {
     (status, format!("{error}\n")).into_response()
 }
 
-/// The record tells of all groups.
+/// Reading the audit log needs cluster-wide access.
 async fn guard(
-    State(api): State<Arc<ApiState>>,
+    State(api): State<Arc<NativeApi>>,
     caller: Option<Extension<Principal>>,
     request: Request,
     next: Next,
 ) -> Response {
-    if let Some(refusal) = witness::refusal(&api) {
+    if let Some(refusal) = witness::refusal(&api.replica) {
         return refused(&refusal);
     }
     let caller = caller.map_or_else(crate::tls::anonymous, |Extension(caller)| caller);
-    let state = &api.publisher.version().state;
+    let state = &api.replica.version().state;
     match access::allow(state, &caller, Action::View, Some("")) {
         Ok(()) => next.run(request).await,
         Err(denied) => refused(&denied),
     }
 }
 
-async fn checkpoint(State(api): State<Arc<ApiState>>) -> Response {
+async fn checkpoint(State(api): State<Arc<NativeApi>>) -> Response {
     let kind = HeaderValue::from_static("text/plain; charset=utf-8");
     match api.checkpoint().await {
         Ok(checkpoint) => ([(header::CONTENT_TYPE, kind)], checkpoint).into_response(),
@@ -85,7 +85,7 @@ fn parse(tile: &str) -> Option<(u32, u64, u64)> {
 }
 
 async fn tile(
-    State(api): State<Arc<ApiState>>,
+    State(api): State<Arc<NativeApi>>,
     Extension(caller): Extension<Principal>,
     Extension(context): Extension<CallContext>,
     Path(tile): Path<String>,

@@ -15,20 +15,20 @@ const CONTEXT: &str = "quorate etcd auth token v1";
 
 /// The claims of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Token {
-    pub(super) user: String,
+pub(crate) struct Token {
+    pub(crate) user: String,
     /// The revision of users and roles when the user authenticated.
-    pub(super) revision: u64,
+    pub(crate) revision: u64,
     /// What the server that made the token had applied. A server that lags behind it cannot check
     /// the token yet.
-    pub(super) index: LogIndex,
+    pub(crate) index: LogIndex,
     /// When the token ends, by the servers' wall clocks.
-    pub(super) expires: WallTime,
+    pub(crate) expires: WallTime,
 }
 
 impl Token {
     /// The signed text.
-    pub(super) fn sign(&self, key: &[u8]) -> String {
+    pub(crate) fn sign(&self, key: &[u8]) -> String {
         let user: String = self
             .user
             .bytes()
@@ -49,7 +49,7 @@ fn signature(key: &[u8], claims: &str) -> Hash {
 }
 
 /// A token as received. Do not trust it before [`verify`](Self::verify).
-pub(super) struct Shown {
+pub(crate) struct Shown {
     token: Token,
     claims: String,
     signature: Hash,
@@ -59,7 +59,7 @@ pub(super) struct Shown {
 
 impl Shown {
     /// `None` if the text cannot be a token.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (claims, signature) = text.rsplit_once('.')?;
         let signature = Hash::from_hex(signature).ok()?;
         let mut parts = claims.split('.');
@@ -85,12 +85,12 @@ impl Shown {
 
     /// How much a server must have applied before it checks the token. Unverified, so wait for it
     /// only briefly.
-    pub(super) fn index(&self) -> LogIndex {
+    pub(crate) fn index(&self) -> LogIndex {
         self.token.index
     }
 
     /// The claims, if the key signed them and the token has not ended.
-    pub(super) fn verify(&self, key: &[u8], now: WallTime) -> Option<&Token> {
+    pub(crate) fn verify(&self, key: &[u8], now: WallTime) -> Option<&Token> {
         let is_known = self.signed_with.get().is_some_and(|known| **known == *key);
         // Compared in constant time.
         let is_ours = is_known || signature(key, &self.claims) == self.signature;
