@@ -34,7 +34,7 @@ const COORD: Layers = Layers {
 const SERVER: Layers = Layers {
     sources: "crates/server/src",
     order: "
-        clock throttle recent open_files entry_label audit_lines stop config tls metrics upkeep
+        clock tasks throttle recent open_files entry_label audit_lines stop config tls metrics upkeep
         admission publish traces context
         inbox membership data peer threads
         replica policy witness audit member_changes

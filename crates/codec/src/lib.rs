@@ -13,6 +13,6 @@ mod versioned;
 pub use error::CodecError;
 pub use handshake::{Handshake, decode_handshake, encode_handshake};
 pub use versioned::{
-    decode_entry, decode_peer, decode_snapshot, encode_entry, encode_peer, encode_snapshot,
-    read_snapshot, write_snapshot,
+    copy_command, decode_entry, decode_peer, decode_snapshot, encode_entry, encode_peer,
+    encode_snapshot, read_snapshot, write_snapshot,
 };

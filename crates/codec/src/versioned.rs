@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use postcard::de_flavors::Flavor;
 use quorate_consensus::{Entry, SnapshotMeta};
-use quorate_coord::{Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, State, format_of};
+use quorate_coord::{Command, Envelope, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX, State, format_of};
 use quorate_replica::{PeerMessage, level_of};
 use quorate_types::FeatureLevel;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -102,6 +102,14 @@ pub fn encode_entry(entry: &Entry<Envelope>) -> Vec<u8> {
 /// [`CodecError`]: the log is damaged or from a newer release; do not start.
 pub fn decode_entry(bytes: &[u8]) -> Result<Entry<Envelope>, CodecError> {
     decode("log entry", bytes, level_of)
+}
+
+/// A copy of a command that shares no memory with it.
+///
+/// # Errors
+/// [`CodecError`]: the command exceeds a limit of its decoder.
+pub fn copy_command(command: &Command) -> Result<Command, CodecError> {
+    decode_as(FORMATS, "command", &encode(FEATURE_LEVEL_MAX, command))
 }
 
 /// Encodes a message to a peer.

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::State as Extract;
 use axum::middleware::{from_fn_with_state, map_response_with_state};
+use futures_util::future::BoxFuture;
 use quorate_coord::{AccessChange, CONTRACT_VERSIONS, Command, Outcome, Reply, RequestKey, State};
 use quorate_keys::MemberKey;
 use quorate_replica::admission::Class;
@@ -166,27 +167,31 @@ fn check_contract(contract: ContractVersion) -> Result<(), ApiError> {
 
 impl NativeApi {
     /// Proposes a command and waits for its outcome.
-    async fn propose(
-        &self,
-        caller: &Caller,
+    fn propose<'a>(
+        &'a self,
+        caller: &'a Caller,
         request: RequestKey,
         contract: ContractVersion,
         command: Command,
-    ) -> Result<(Outcome, LogIndex), ApiError> {
-        check_contract(contract)?;
-        self.await_leader(caller).await?;
-        if command.feature_level() > self.replica.version().state.feature_level() {
-            // The refusal would be final, and a server that has just started is behind its log.
-            self.replica.latest(&caller.context).await?;
-            self.await_first_level(command.feature_level()).await;
-        }
-        let proposal = self.proposal(caller, request, contract, command);
-        match self.replica.calls.call(&caller.context, proposal).await {
-            Response::Applied { outcome, index } => Ok((outcome, index)),
-            Response::Refused(refused) => Err(refusal::of(refused)),
-            Response::Unknown => Err(ApiError::unknown_outcome("no outcome was reported in time")),
-            other => unreachable!("a proposal was answered with {other:?}"),
-        }
+    ) -> BoxFuture<'a, Result<(Outcome, LogIndex), ApiError>> {
+        Box::pin(async move {
+            check_contract(contract)?;
+            self.await_leader(caller).await?;
+            if command.feature_level() > self.replica.version().state.feature_level() {
+                // The refusal would be final, and a server that has just started is behind its log.
+                self.replica.latest(&caller.context).await?;
+                self.await_first_level(command.feature_level()).await;
+            }
+            let proposal = self.proposal(caller, request, contract, command);
+            match self.replica.calls.call(&caller.context, proposal).await {
+                Response::Applied { outcome, index } => Ok((outcome, index)),
+                Response::Refused(refused) => Err(refusal::of(refused)),
+                Response::Unknown => {
+                    Err(ApiError::unknown_outcome("no outcome was reported in time"))
+                }
+                other => unreachable!("a proposal was answered with {other:?}"),
+            }
+        })
     }
 
     /// Like [`propose`](Self::propose), for a command that needs no request id.
@@ -237,28 +242,30 @@ impl NativeApi {
     }
 
     /// Proposes a change by a caller without a session, and waits for its reply.
-    async fn change(
-        &self,
-        caller: &Caller,
+    fn change<'a>(
+        &'a self,
+        caller: &'a Caller,
         mutation: Mutation,
         command: Command,
-    ) -> Result<Reply, ApiError> {
-        if let Some(outcome) = self
-            .recall_late_retry(&caller.context, mutation.request_id)
-            .await?
-        {
-            return outcome.map_err(|rejection| refusal::of_rejection(&rejection));
-        }
-        let key = RequestKey::Caller(mutation.request_id);
-        let (outcome, index) = self
-            .propose(caller, key, mutation.contract, command)
-            .await?;
-        let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
-        // Wait briefly for this server to apply the change, so that the caller reads its own write.
-        // The change stands even if this server lags.
-        let reached = self.replica.publisher.reached(index, Revision::ZERO);
-        let _ = tokio::time::timeout(Duration::from_secs(1), reached).await;
-        Ok(reply)
+    ) -> BoxFuture<'a, Result<Reply, ApiError>> {
+        Box::pin(async move {
+            if let Some(outcome) = self
+                .recall_late_retry(&caller.context, mutation.request_id)
+                .await?
+            {
+                return outcome.map_err(|rejection| refusal::of_rejection(&rejection));
+            }
+            let key = RequestKey::Caller(mutation.request_id);
+            let (outcome, index) = self
+                .propose(caller, key, mutation.contract, command)
+                .await?;
+            let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
+            // Wait briefly for this server to apply the change, so that the caller reads its own write.
+            // The change stands even if this server lags.
+            let reached = self.replica.publisher.reached(index, Revision::ZERO);
+            let _ = tokio::time::timeout(Duration::from_secs(1), reached).await;
+            Ok(reply)
+        })
     }
 
     async fn done(
@@ -305,23 +312,25 @@ impl NativeApi {
 
     /// Returns a version of the state that is as fresh as requested, if by this version the caller
     /// may do `action` to the groups `on` ([`quorate_coord::State::allow`]).
-    async fn read(
-        &self,
-        caller: &Caller,
+    fn read<'a>(
+        &'a self,
+        caller: &'a Caller,
         freshness: Freshness,
         action: Action,
-        on: Option<&str>,
-    ) -> Result<Arc<Version>, ApiError> {
-        let user = caller.principal.as_str();
-        let rate = (self.replica.calls.admission).check_rate(
-            &caller.context.origin,
-            &self.replica.version().state,
-            user,
-        );
-        rate.map_err(refusal::of)?;
-        let version = self.replica.version_at(&caller.context, freshness).await?;
-        access::allow(&version.state, &caller.principal, action, on)?;
-        Ok(version)
+        on: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Arc<Version>, ApiError>> {
+        Box::pin(async move {
+            let user = caller.principal.as_str();
+            let rate = (self.replica.calls.admission).check_rate(
+                &caller.context.origin,
+                &self.replica.version().state,
+                user,
+            );
+            rate.map_err(refusal::of)?;
+            let version = self.replica.version_at(&caller.context, freshness).await?;
+            access::allow(&version.state, &caller.principal, action, on)?;
+            Ok(version)
+        })
     }
 
     /// Like [`read`](Self::read), with the right that most reads need.
@@ -335,22 +344,24 @@ impl NativeApi {
     }
 
     /// Waits for the turn of a read that visits many groups.
-    async fn admit_list(&self, caller: &Caller) -> Result<Permit, ApiError> {
-        let admitted = self
-            .replica
-            .calls
-            .admission
-            .admit_read(
-                &caller.context.origin,
-                caller.context.backlog(),
-                Class::Lists,
-                &caller.principal,
-            )
-            .await;
-        let permit = admitted.map_err(refusal::of)?;
-        // The read never waits, so without this the next ones would not meet a taken permit.
-        tokio::task::yield_now().await;
-        Ok(permit)
+    fn admit_list<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Permit, ApiError>> {
+        Box::pin(async move {
+            let admitted = self
+                .replica
+                .calls
+                .admission
+                .admit_read(
+                    &caller.context.origin,
+                    caller.context.backlog(),
+                    Class::Lists,
+                    &caller.principal,
+                )
+                .await;
+            let permit = admitted.map_err(refusal::of)?;
+            // The read never waits, so without this the next ones would not meet a taken permit.
+            tokio::task::yield_now().await;
+            Ok(permit)
+        })
     }
 
     /// Checks the right to change what is not part of the state.

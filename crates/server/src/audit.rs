@@ -16,6 +16,8 @@ use quorate_storage::{RecordFolder, RecordNames, RecordReader};
 use quorate_types::{ReplicaId, WallTime};
 use tokio::sync::{Notify, watch};
 
+use crate::tasks;
+
 /// What readers share with the keeper.
 #[derive(Clone)]
 pub(crate) struct AuditView {
@@ -82,7 +84,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&RecordReader) -> T + Send + 'static,
 ) -> T {
     let reader = reader.clone();
-    match tokio::task::spawn_blocking(move || work(&reader)).await {
+    match tasks::spawn_blocking(move || work(&reader)).await {
         Ok(done) => done,
         Err(ended) => match ended.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),

@@ -13,9 +13,8 @@ use quorate_coord::{Command, Outcome, Rejection, Reply, RequestKey};
 use quorate_replica::{Refusal, Request as Call, Response as Answer};
 use quorate_types::{LogIndex, Revision};
 use quorate_wire::api;
-use quorate_wire::etcd::{etcdserverpb as pb, v3electionpb, v3lockpb};
+use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::Status;
-use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 
 mod answers;
@@ -25,6 +24,7 @@ mod caller;
 mod cluster;
 mod compaction;
 mod convert;
+mod dispatch;
 mod election;
 mod elsewhere;
 mod errors;
@@ -56,12 +56,14 @@ use crate::member_changes::MemberChanges;
 use crate::publish::Version;
 use crate::replica::contact::Contact;
 use crate::replica::{REACH_TIMEOUT, ReplicaHandle};
+use crate::tasks;
 use crate::tls::Ports;
 
 pub(crate) use auth::draw_token_key;
 use caller::Caller;
 pub(crate) use compaction::COUNT_INTERVAL;
 use errors::behind;
+use futures_util::future::BoxFuture;
 pub(crate) use gate::Gate;
 pub(crate) use maintenance::alarm_name;
 
@@ -127,9 +129,9 @@ impl Etcd {
                 admission,
             ),
         };
-        tokio::spawn(Arc::clone(&etcd.kv_hub).dispatch_forever());
-        tokio::spawn(group_history::trim_group_history_forever(etcd.clone()));
-        tokio::spawn(compaction::compact_forever(
+        tasks::spawn(Arc::clone(&etcd.kv_hub).dispatch_forever());
+        tasks::spawn(group_history::trim_group_history_forever(etcd.clone()));
+        tasks::spawn(compaction::compact_forever(
             etcd.clone(),
             config.auto_compaction,
         ));
@@ -167,7 +169,16 @@ impl Etcd {
 
     /// Proposes a command, and returns once this server has applied it, so that its own reads show
     /// it.
-    pub(crate) async fn apply(&self, caller: &Caller, command: Command) -> Result<Reply, Status> {
+    pub(crate) fn apply<'a>(
+        &'a self,
+        caller: &'a Caller,
+        command: Command,
+    ) -> BoxFuture<'a, Result<Reply, Status>> {
+        Box::pin(self.apply_inline(caller, command))
+    }
+
+    /// [`apply`](Self::apply) without an allocation, for writes of keys.
+    async fn apply_inline(&self, caller: &Caller, command: Command) -> Result<Reply, Status> {
         // If users or roles changed before the command was applied, it did nothing: look up the
         // user and try again.
         let mut again = caller.user.is_some().then(|| command.clone());
@@ -271,26 +282,28 @@ impl Etcd {
 
     /// A version to read: this server's newest if `serializable`, otherwise one that holds
     /// everything acknowledged anywhere before.
-    pub(crate) async fn read(
-        &self,
-        caller: &Caller,
+    pub(crate) fn read<'a>(
+        &'a self,
+        caller: &'a Caller,
         serializable: bool,
-    ) -> Result<Arc<Version>, Status> {
-        let index = if serializable {
-            (self.replica.contact.caught_up().await).map_err(|_| behind())?;
-            LogIndex::ZERO
-        } else if self.replica.contact.is_stuck() {
-            return Err(behind());
-        } else {
-            self.read_index_for(caller).await?
-        };
-        let reached = async {
-            drop(self.replica.publisher.reached(index, Revision::ZERO).await);
-            self.reached(caller.min_revision).await
-        };
-        tokio::time::timeout(REACH_TIMEOUT, reached)
-            .await
-            .map_err(|_| behind())
+    ) -> BoxFuture<'a, Result<Arc<Version>, Status>> {
+        Box::pin(async move {
+            let index = if serializable {
+                (self.replica.contact.caught_up().await).map_err(|_| behind())?;
+                LogIndex::ZERO
+            } else if self.replica.contact.is_stuck() {
+                return Err(behind());
+            } else {
+                self.read_index_for(caller).await?
+            };
+            let reached = async {
+                drop(self.replica.publisher.reached(index, Revision::ZERO).await);
+                self.reached(caller.min_revision).await
+            };
+            tokio::time::timeout(REACH_TIMEOUT, reached)
+                .await
+                .map_err(|_| behind())
+        })
     }
 
     /// Waits for a version that has a key-value revision.
@@ -339,31 +352,17 @@ fn checked(result: Result<(), KvError>) -> Result<(), Status> {
     result.map_err(|error| errors::of_kv(&error))
 }
 
-/// The gRPC services and the JSON gateway, to be served beside the native API.
+/// The JSON gateway, and gRPC's health service. The port passes etcd's own RPCs to the [`Gate`].
 pub(crate) fn routes(etcd: &Etcd, gate: Gate) -> Router {
-    macro_rules! limited {
-        ($server:path) => {
-            <$server>::new(etcd.clone())
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .accept_compressed(CompressionEncoding::Gzip)
-        };
-    }
-    let routes = Routes::new(gate.kv.clone())
-        .add_service(gate.lease.clone())
-        .add_service(watch::WatchService(etcd.clone()))
-        .add_service(limited!(pb::cluster_server::ClusterServer<Etcd>))
-        .add_service(limited!(pb::maintenance_server::MaintenanceServer<Etcd>))
-        .add_service(limited!(pb::auth_server::AuthServer<Etcd>))
-        .add_service(limited!(
-            v3electionpb::election_server::ElectionServer<Etcd>
-        ))
-        .add_service(limited!(v3lockpb::lock_server::LockServer<Etcd>))
-        // gRPC's health service: reports that the server works.
-        .add_service(tonic_health::server::health_reporter().1);
-    let grpc = routes
+    let checked = axum::middleware::from_fn_with_state(gate, gate::pass);
+    // The gate serves the gateway's calls itself, so none reaches this fallback.
+    let behind_gateway = Router::new().fallback(async || ()).layer(checked.clone());
+    Routes::new(tonic_health::server::health_reporter().1)
         .into_axum_router()
         .reset_fallback()
-        .layer(axum::middleware::from_fn_with_state(gate, gate::pass));
-    let json = gateway::routes(&grpc, &etcd.replica.calls.admission);
-    grpc.merge(json)
+        .layer(checked)
+        .merge(gateway::routes(
+            &behind_gateway,
+            &etcd.replica.calls.admission,
+        ))
 }

@@ -39,11 +39,11 @@ pub use self::report::{
     Sample,
 };
 pub use self::timelines::Happening;
-use crate::clock;
 use crate::config::{AutoCompaction, ServerConfig};
 use crate::publish::Version;
 use crate::replica::ReplicaHandle;
 use crate::warnings::ServerWarnings;
+use crate::{clock, tasks};
 
 const FILE: &str = "history.json";
 const HOUR_MS: u64 = 3_600_000;
@@ -192,7 +192,7 @@ impl History {
         // A stalled disk must hold up only one thread.
         if !self.is_stamping.swap(true, Ordering::Relaxed) {
             let history = Arc::clone(self);
-            tokio::task::spawn_blocking(move || {
+            tasks::spawn_blocking(move || {
                 drop(history.stamp(&history.path));
                 history.is_stamping.store(false, Ordering::Relaxed);
             });
@@ -325,9 +325,9 @@ impl History {
 
 pub(crate) fn spawn_observers(history: &Arc<History>, warnings: Arc<ServerWarnings>) {
     let (history, peers) = (|| Arc::clone(history), Arc::clone(&warnings.peers));
-    tokio::spawn(tracker::follow_forever(history()));
-    tokio::spawn(outages::record_forever(history()));
-    tokio::spawn(timelines::follow_health(history()));
-    tokio::spawn(sampler::sample_forever(history(), warnings));
-    tokio::spawn(sampler::follow_leadership(history(), peers));
+    tasks::spawn(tracker::follow_forever(history()));
+    tasks::spawn(outages::record_forever(history()));
+    tasks::spawn(timelines::follow_health(history()));
+    tasks::spawn(sampler::sample_forever(history(), warnings));
+    tasks::spawn(sampler::follow_leadership(history(), peers));
 }

@@ -38,6 +38,7 @@ mod replica;
 mod server;
 mod slow_leader;
 mod stop;
+mod tasks;
 mod threads;
 mod throttle;
 mod tls;

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use quorate_consensus::{PeerState, Role};
 use quorate_replica::admission::Use;
 use quorate_types::{ClusterMode, Revision};
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use self::trailing::Trailing;
 use crate::admission::cgroup::Cgroups;
 use crate::peer::Peers;
 use crate::replica::ReplicaHandle;
+use crate::tasks;
 use crate::throttle::Throttle;
 
 const MEMORY_INTERVAL: Duration = Duration::from_millis(25);
@@ -80,7 +80,7 @@ async fn end_slow_streams(replica: &ReplicaHandle) {
         let are_others_refused = !admission.memory.allows(Use::LaggingStreams);
         let end_slow = move || streams.end(Instant::now(), are_others_refused);
         if !admission.memory.allows(Use::SlowStreams)
-            && let Ok(count @ 1..) = spawn_blocking(end_slow).await
+            && let Ok(count @ 1..) = tasks::spawn_blocking(end_slow).await
         {
             replica.metrics.http_slow_streams.increment(count as u64);
             if warnings.allows() {
@@ -109,7 +109,7 @@ async fn sample_groups(replica: &ReplicaHandle) {
         };
         if seen.replace(revision) == Some(revision) {
             drop(measure);
-        } else if let Ok((keys, specs)) = spawn_blocking(measure).await {
+        } else if let Ok((keys, specs)) = tasks::spawn_blocking(measure).await {
             memory.note_group_keys(keys);
             memory.note_stored_specs(specs);
         }

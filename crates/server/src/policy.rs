@@ -79,10 +79,6 @@ pub(crate) enum Tag {
     StreamsRequests,
     /// An RPC of etcd's API that streams its responses.
     EtcdStream,
-    /// Goes to etcd's key-value service without the router.
-    DirectKv,
-    /// Goes to etcd's lease service without the router.
-    DirectLease,
     /// A path of the JSON gateway.
     Gateway,
 }
@@ -95,6 +91,8 @@ pub(crate) struct Policy {
     pub(crate) needs: Option<Needs>,
     pub(crate) kind: Kind,
     tags: Vec<Tag>,
+    /// The RPC of etcd's API that has this path.
+    pub(crate) etcd_rpc: Option<Etcd>,
 }
 
 struct Policies {
@@ -148,14 +146,14 @@ impl Policy {
         self.tags.contains(&tag)
     }
 
-    /// Whether the call goes to its service without the router.
-    pub(crate) fn is_direct(&self) -> bool {
-        self.has(Tag::DirectKv) || self.has(Tag::DirectLease)
-    }
-
     fn new(needs: impl Into<Option<Needs>>, kind: Kind, tags: &[Tag]) -> Self {
         let (needs, tags) = (needs.into(), tags.to_vec());
-        Self { needs, kind, tags }
+        Self {
+            needs,
+            kind,
+            tags,
+            etcd_rpc: None,
+        }
     }
 
     fn tag_if(mut self, condition: bool, tag: Tag) -> Self {
@@ -164,13 +162,13 @@ impl Policy {
     }
 
     fn of_etcd(rpc: &Rpc<Etcd>) -> Self {
-        use quorate_wire::etcd::etcdserverpb::{kv_server, lease_server};
-        let (service, _) = rpc.names();
-        table::etcd(rpc.id)
+        let policy = table::etcd(rpc.id)
             .tag_if(rpc.streams_requests, Tag::StreamsRequests)
-            .tag_if(rpc.streams_responses, Tag::EtcdStream)
-            .tag_if(service == kv_server::SERVICE_NAME, Tag::DirectKv)
-            .tag_if(service == lease_server::SERVICE_NAME, Tag::DirectLease)
+            .tag_if(rpc.streams_responses, Tag::EtcdStream);
+        Self {
+            etcd_rpc: Some(rpc.id),
+            ..policy
+        }
     }
 
     /// The policy of the HTTP request around this gRPC call. A refusal never replaces its answer.

@@ -24,7 +24,6 @@ use hyper_util::rt::TokioIo;
 use quorate_replica::admission::{Source, Use};
 use quorate_types::Principal;
 use quorate_wire::PolledLast;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
@@ -35,7 +34,6 @@ use tonic::codegen::Service as _;
 
 use self::hangup::Hangup;
 use self::socket::Socket;
-use crate::access;
 use crate::admission::Origin;
 use crate::admission::footprint::Footprint;
 use crate::api::NativeApi;
@@ -53,7 +51,8 @@ use crate::policy::{Kind, Policy, Tag};
 use crate::replica::ReplicaHandle;
 use crate::stop::ErrorChain;
 use crate::throttle::Throttle;
-use crate::tls::{Names, Port};
+use crate::tls::{Names, Port, Stream};
+use crate::{access, tasks};
 
 /// Closes connections that neither finish their TLS handshake nor send a byte.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -75,7 +74,7 @@ pub(crate) struct ClientListener {
 pub(crate) struct Routes {
     pub(crate) router: Router,
     pub(crate) replica: Arc<ReplicaHandle>,
-    /// Serves the most frequent calls without the router.
+    /// Serves etcd's RPCs without the router, which would take a tenth of a put's time.
     pub(crate) gate: Option<Gate>,
 }
 
@@ -136,7 +135,9 @@ impl hyper::service::Service<Request<Incoming>> for Service {
                     return identity::response(error, is_grpc(request.headers()));
                 }
                 match &routes.gate {
-                    Some(gate) if policy.is_direct() => gate.call(policy, request).await,
+                    Some(gate) if policy.etcd_rpc.is_some() => {
+                        gate.call(policy, request, None).await
+                    }
                     _ => {
                         request.extensions_mut().insert(policy);
                         routes.router.clone().call(request).await.into_response()
@@ -203,7 +204,7 @@ impl Clients {
         let (leave, left) = oneshot::channel();
         Self {
             leave,
-            task: tokio::spawn(accept_until(parts, left)),
+            task: tasks::spawn(accept_until(parts, left)),
         }
     }
 
@@ -228,7 +229,7 @@ async fn accept_until(parts: ClientListener, left: oneshot::Receiver<()>) {
         vital: Pacer::for_vital_calls(threads),
     };
     let _pacing = [&pacers.normal, &pacers.vital]
-        .map(|it| AbortOnDropHandle::new(tokio::spawn(Arc::clone(it).run())));
+        .map(|it| AbortOnDropHandle::new(tasks::spawn(Arc::clone(it).run())));
     tokio::select! {
         () = accept_forever(parts, &pacers, &leaving, &mut connections) => {}
         _ = left => {}
@@ -336,19 +337,7 @@ async fn serve(
         }
     };
     let reserved = routes.replica.calls.admission.memory.count_new_connection();
-    let service = |principal| Service {
-        principal,
-        connection,
-        meter: Meter::new(
-            Arc::clone(&routes.replica.calls.admission),
-            pacers,
-            Arc::clone(&footprint),
-        ),
-        slot: Arc::clone(&slot),
-        footprint,
-        routes: Arc::clone(&routes),
-    };
-    match tls {
+    let (stream, principal): (Box<dyn Stream>, _) = match tls {
         Some(tls) => {
             let handshake = Paced::new(pacer.lane()).run(tls.accept(stream));
             let stream = timeout(FIRST_BYTE_TIMEOUT, slot.during_handshake(handshake)).await??;
@@ -356,12 +345,7 @@ async fn serve(
                 delay_redial.await;
             }
             let principal = Names::of(stream.get_ref().1.peer_certificates()).principal();
-            serve_http(
-                Socket::new(stream, pacer, Arc::clone(&slot), reserved),
-                service(principal),
-                hangup,
-            )
-            .await
+            (Box::new(stream), principal)
         }
         None => {
             let mut first = [0; 3];
@@ -371,21 +355,23 @@ async fn serve(
             if first == *b"PRI" {
                 delay_redial.await;
             }
-            let principal = crate::tls::anonymous();
-            serve_http(
-                Socket::new(stream, pacer, Arc::clone(&slot), reserved),
-                service(principal),
-                hangup,
-            )
-            .await
+            (Box::new(stream), crate::tls::anonymous())
         }
-    }
+    };
+    let socket = Socket::new(stream, pacer, Arc::clone(&slot), reserved);
+    let admission = Arc::clone(&routes.replica.calls.admission);
+    let service = Service {
+        principal,
+        connection,
+        meter: Meter::new(admission, pacers, Arc::clone(&footprint)),
+        slot: Arc::clone(&slot),
+        footprint,
+        routes: Arc::clone(&routes),
+    };
+    serve_http(socket, service, hangup).await
 }
 
-async fn serve_http<S>(socket: Socket<S>, service: Service, hangup: Hangup) -> Result<(), BoxError>
-where
-    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
+async fn serve_http(socket: Socket, service: Service, hangup: Hangup) -> Result<(), BoxError> {
     let builder = limits::builder(Executor(Arc::clone(&service.footprint)));
     let send_away = service.connection.closing.clone();
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket), service);

@@ -12,15 +12,14 @@ use axum::{Json, Router};
 use quorate_coord::{AlarmKind, Group};
 use quorate_types::{Cause, Phase};
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::context::CallContext;
 use crate::peer::Introduction;
 use crate::replica::ReplicaHandle;
 use crate::stop::Stop;
-use crate::witness;
 use crate::zookeeper::ZooKeeperPort;
+use crate::{tasks, witness};
 
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -223,7 +222,7 @@ async fn metrics(State(probes): State<Probes>) -> Response {
         metrics.set_groups(phase.name(), count);
     }
     let counted = Arc::clone(&version);
-    if let Ok(count) = spawn_blocking(move || leaderless_groups(&counted.state)).await {
+    if let Ok(count) = tasks::spawn_blocking(move || leaderless_groups(&counted.state)).await {
         metrics.groups_leaderless.set(count as f64);
     }
     metrics

@@ -20,6 +20,7 @@ use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
 
 use self::deltas::{Delta, Source};
+use crate::tasks;
 
 pub(crate) mod deltas;
 pub(crate) mod node_hub;
@@ -214,7 +215,7 @@ impl Publisher {
             };
             old = end;
             // Freeing them may take long, and nobody waits for it.
-            let _ = tokio::task::spawn_blocking(|| drop(batches)).await;
+            let _ = tasks::spawn_blocking(|| drop(batches)).await;
         }
     }
 

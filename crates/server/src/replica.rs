@@ -1,5 +1,8 @@
 //! The handle through which APIs and background tasks reach this server's replica: they send it
 //! calls, and read the versions that it publishes.
+//!
+//! Functions with many callers return boxed futures, here and in the APIs. Otherwise each caller
+//! would contain a copy of their code.
 
 mod calls;
 pub(crate) mod contact;
@@ -9,6 +12,7 @@ pub(crate) mod refusal;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use quorate_coord::{Command, OverloadCommand, RequestKey};
 use quorate_replica::{Proposal, Request, Response};
 use quorate_types::{ClusterId, ContractVersion, LogIndex, Principal, ReplicaId, Revision};
@@ -76,37 +80,41 @@ impl ReplicaHandle {
     }
 
     /// Proposes a command that no client has sent. True once this server sees its effect.
-    pub(crate) async fn propose_as(
-        &self,
-        context: &CallContext,
+    pub(crate) fn propose_as<'a>(
+        &'a self,
+        context: &'a CallContext,
         user: Principal,
         command: Command,
-    ) -> bool {
-        if self.version().state.feature_level() < command.feature_level() {
-            return false;
-        }
-        let trace = context.trace();
-        let request = self.proposal(user, trace, RequestKey::Unkeyed, api::CONTRACT, command);
-        match self.calls.call(context, request).await {
-            Response::Applied { index, outcome } if outcome.is_ok() => {
-                self.reach(index, Revision::ZERO).await.is_ok()
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            if self.version().state.feature_level() < command.feature_level() {
+                return false;
             }
-            _ => false,
-        }
+            let trace = context.trace();
+            let request = self.proposal(user, trace, RequestKey::Unkeyed, api::CONTRACT, command);
+            match self.calls.call(context, request).await {
+                Response::Applied { index, outcome } if outcome.is_ok() => {
+                    self.reach(index, Revision::ZERO).await.is_ok()
+                }
+                _ => false,
+            }
+        })
     }
 
-    pub(crate) async fn version_at(
-        &self,
-        context: &CallContext,
+    pub(crate) fn version_at<'a>(
+        &'a self,
+        context: &'a CallContext,
         freshness: Freshness,
-    ) -> Result<Arc<Version>, ApiError> {
-        let index = if freshness.stale_ok {
-            self.contact.caught_up().await?;
-            LogIndex::ZERO
-        } else {
-            self.read_index(context).await?
-        };
-        self.reach(index, freshness.min_revision).await
+    ) -> BoxFuture<'a, Result<Arc<Version>, ApiError>> {
+        Box::pin(async move {
+            let index = if freshness.stale_ok {
+                self.contact.caught_up().await?;
+                LogIndex::ZERO
+            } else {
+                self.read_index(context).await?
+            };
+            self.reach(index, freshness.min_revision).await
+        })
     }
 
     /// A version with everything that was committed before the call.
@@ -129,18 +137,23 @@ impl ReplicaHandle {
     }
 
     /// Returns an index that covers everything committed before the call.
-    pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, ApiError> {
-        match self.calls.call(context, Request::Read).await {
-            Response::ReadAt { index } => Ok(index),
-            Response::Refused(refused) => Err(refusal::of(refused)),
-            // A read has no effect, so it can simply be repeated.
-            Response::Unknown => Err(ApiError::new(
-                ApiErrorKind::NoLeader,
-                "no leader confirmed the read in time",
-            )
-            .retry_after_ms(100)),
-            other => unreachable!("a read was answered with {other:?}"),
-        }
+    pub(crate) fn read_index<'a>(
+        &'a self,
+        context: &'a CallContext,
+    ) -> BoxFuture<'a, Result<LogIndex, ApiError>> {
+        Box::pin(async move {
+            match self.calls.call(context, Request::Read).await {
+                Response::ReadAt { index } => Ok(index),
+                Response::Refused(refused) => Err(refusal::of(refused)),
+                // A read has no effect, so it can simply be repeated.
+                Response::Unknown => Err(ApiError::new(
+                    ApiErrorKind::NoLeader,
+                    "no leader confirmed the read in time",
+                )
+                .retry_after_ms(100)),
+                other => unreachable!("a read was answered with {other:?}"),
+            }
+        })
     }
 
     /// Proposes this server's own word about load, and waits until it sees the effect. The caller

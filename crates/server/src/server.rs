@@ -15,7 +15,6 @@ use tokio::runtime::Runtime;
 use tokio::sync::{Notify, oneshot};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::clock;
 use crate::config::{ConfigError, ServerConfig};
 use crate::data::boot::{self, BootError, SharedDataDir};
 use crate::history::History;
@@ -28,6 +27,7 @@ use crate::stop::{Stop, StopReason};
 use crate::threads::scrub;
 use crate::threads::step::RoleView;
 use crate::tls::{Ports, TlsError};
+use crate::{clock, tasks};
 
 /// How long a removed member keeps running to send its last messages.
 const LAST_WORDS: Duration = Duration::from_millis(500);
@@ -316,7 +316,7 @@ impl RunningServer {
         self.stop.leave(StopReason::Asked);
         let reason = self.stop.reason().expect("just left");
         // Dropping joins threads, which would block the runtime.
-        let joined = tokio::task::spawn_blocking(move || drop(self)).await;
+        let joined = tasks::spawn_blocking(move || drop(self)).await;
         joined.expect("stopping does not panic");
         reason
     }
@@ -354,7 +354,7 @@ impl RunningServer {
             );
             // A file in an emptied directory would be in the way of a restore.
             let has_disk = !matches!(self.stop.reason(), Some(StopReason::Storage(_)));
-            let flushing = tokio::task::spawn_blocking(move || {
+            let flushing = tasks::spawn_blocking(move || {
                 if has_disk {
                     history.save();
                 }

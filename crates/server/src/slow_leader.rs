@@ -13,6 +13,7 @@ use quorate_replica::Request;
 use tokio::time::sleep;
 
 use crate::replica::ReplicaHandle;
+use crate::tasks;
 use crate::threads::watchdog::Watched;
 
 /// The delay is the median of this many samples, one each second.
@@ -51,9 +52,7 @@ async fn oversleep() -> Duration {
         std::thread::sleep(nap);
         began.elapsed().saturating_sub(nap)
     };
-    tokio::task::spawn_blocking(measure)
-        .await
-        .unwrap_or_default()
+    tasks::spawn_blocking(measure).await.unwrap_or_default()
 }
 
 /// Runs until it is dropped.

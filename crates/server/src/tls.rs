@@ -9,6 +9,7 @@ use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::config::TlsFiles;
 
@@ -203,3 +204,9 @@ pub(crate) fn peer_client_config(files: &TlsFiles) -> Result<Arc<ClientConfig>, 
 pub(crate) fn anonymous() -> Principal {
     Principal::new(quorate_coord::ANONYMOUS).expect("the name is well formed")
 }
+
+/// A client's connection, with or without TLS. As a trait object, it keeps the protocols above it
+/// from being compiled twice.
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}

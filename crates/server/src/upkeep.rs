@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-use crate::clock;
 use crate::metrics::Metrics;
 use crate::stop::ErrorChain;
 use crate::tls::{Port, Ports};
+use crate::{clock, tasks};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Warn this long before a certificate expires: enough time to renew it on working days.
@@ -22,7 +22,7 @@ pub(crate) async fn keep_up_forever(ports: Ports, metrics: Arc<Metrics>, asked: 
     loop {
         let (looked, summed) = (ports.clone(), Arc::clone(&metrics));
         // Reading files may take long, depending on where they are.
-        let looking = tokio::task::spawn_blocking(move || {
+        let looking = tasks::spawn_blocking(move || {
             summed.sum_up();
             looked.all().for_each(|port| refresh(port));
         });

@@ -242,8 +242,8 @@ async fn serve(
             })?;
             let chain = stream.get_ref().1.peer_certificates();
             let accepted = accepted(Names::of(chain).principal(), subject_of(chain));
-            accepted.serve(stream).await
+            accepted.serve(Box::new(stream)).await
         }
-        None => accepted(anonymous(), None).serve(stream).await,
+        None => accepted(anonymous(), None).serve(Box::new(stream)).await,
     }
 }

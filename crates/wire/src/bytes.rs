@@ -23,7 +23,9 @@ pub trait WireMessage: Sized {
 
 macro_rules! as_protobuf {
     ($($plain:ty: $message:ty,)+) => {
+        // Inline, so that they are compiled only where they are used.
         $(impl WireMessage for $plain {
+            #[inline]
             fn from_wire(bytes: &[u8]) -> Result<Self, ApiError> {
                 let message = <$message>::decode(bytes).map_err(|why| {
                     ApiError::invalid(format!("no {}: {why}", stringify!($plain)))
@@ -31,6 +33,7 @@ macro_rules! as_protobuf {
                 Convert::decode(message)
             }
 
+            #[inline]
             fn into_wire(self) -> Vec<u8> {
                 Convert::<$message>::encode(self).encode_to_vec()
             }

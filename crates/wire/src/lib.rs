@@ -34,7 +34,7 @@ pub use request_size::{request_items_max, set_memory_limit};
 pub use resolver::resolve;
 pub use seen_time::{CLUSTER_TIME_HEADER, SeenTime};
 pub use service::{grpc_timeout, refusal, routes, routes_by_call};
-pub use small_buffers::{BoundedDecoder, SmallBuffers};
+pub use small_buffers::{BoundedDecoder, SmallBuffers, decode_bounded};
 
 mod proto {
     #![expect(unreachable_pub, clippy::all, reason = "generated from proto/")]

@@ -6,7 +6,7 @@
 use std::any::TypeId;
 use std::marker::PhantomData;
 
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -71,6 +71,25 @@ impl<T: Message> Encoder for SizedEncoder<T> {
 }
 
 /// Refuses a request that would take too much memory once it is decoded.
+fn check_size<U: 'static>(bytes: &[u8]) -> Result<(), Status> {
+    if TypeId::of::<U>() == TypeId::of::<TxnRequest>() {
+        check_entries(bytes, request_items_max())?;
+    } else if TypeId::of::<U>() == TypeId::of::<NodeUp>() {
+        check_lists(bytes)?;
+    }
+    Ok(())
+}
+
+/// Decodes a request of etcd's API that [`Erased`](crate::Erased) has left encoded.
+///
+/// # Errors
+/// The request is malformed, or would take too much memory.
+pub fn decode_bounded<U: Message + Default + 'static>(bytes: Bytes) -> Result<U, Status> {
+    check_size::<U>(&bytes)?;
+    crate::erased::decode(bytes)
+}
+
+/// Decodes messages that fit in memory.
 #[derive(Debug)]
 pub struct BoundedDecoder<U>(ProstDecoder<U>);
 
@@ -79,11 +98,7 @@ impl<U: Message + Default + 'static> Decoder for BoundedDecoder<U> {
     type Error = Status;
 
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
-        if TypeId::of::<U>() == TypeId::of::<TxnRequest>() {
-            check_entries(bytes.chunk(), request_items_max())?;
-        } else if TypeId::of::<U>() == TypeId::of::<NodeUp>() {
-            check_lists(bytes.chunk())?;
-        }
+        check_size::<U>(bytes.chunk())?;
         self.0.decode(bytes)
     }
 

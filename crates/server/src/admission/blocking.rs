@@ -3,12 +3,15 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use quorate_replica::admission::Class;
 use quorate_types::Principal;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Admission, Origin, Overloaded};
+use crate::tasks::{Output, Work, erase, restore, spawn_blocking};
 
 /// Runs a long read on a blocking thread, once it is admitted as a range read.
 pub(crate) async fn read_aside<T: Send + 'static>(
@@ -31,9 +34,21 @@ pub(crate) async fn run_admitted<P: Send + 'static, T: Send + 'static, E: Send +
     permit: impl Future<Output = Result<P, E>> + Send + 'static,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, E> {
+    let permit = permit.map(|it| match it {
+        Ok(permit) => Ok(Box::new(permit) as Output),
+        Err(refusal) => Err(Box::new(refusal) as Output),
+    });
+    let done = run_erased(Box::pin(permit), erase(work)).await;
+    done.map(restore).map_err(restore)
+}
+
+async fn run_erased(
+    permit: BoxFuture<'static, Result<Output, Output>>,
+    work: Work,
+) -> Result<Output, Output> {
     let task = tokio::spawn(async move {
         let permit = permit.await?;
-        let working = tokio::task::spawn_blocking(move || {
+        let working = spawn_blocking(move || {
             let _permit = permit;
             work()
         });
@@ -53,8 +68,6 @@ async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt;
-
     use super::*;
 
     #[tokio::test]

@@ -16,6 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::blocking::read_aside;
 use super::{Admission, Origin, Overloaded};
+use crate::tasks;
 
 const TURN: Duration = Duration::from_secs(2);
 /// The deadline that a watch is assumed to have, since clients send none. After half of it a
@@ -108,7 +109,7 @@ impl Turn {
         let (admission, user) = (Arc::clone(&self.admission), self.user.clone());
         let (wake, progress) = (Arc::clone(&self.wake), Arc::<Progress>::default());
         let (origin, shared) = (self.origin, Arc::clone(&progress));
-        let task = tokio::spawn(async move {
+        let task = tasks::spawn(async move {
             let _permit = admission.admit_catch_up(&origin, &user).await;
             shared.has_begun.store(true, Ordering::Release);
             wake.notify_one();

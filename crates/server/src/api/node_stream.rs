@@ -28,6 +28,7 @@ use crate::context::CallContext;
 use crate::etcd::line::waits_in_vain;
 use crate::publish::Batch;
 use crate::replica::contact::lagging;
+use crate::tasks;
 
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
 /// bounded, too.
@@ -55,7 +56,7 @@ pub(super) fn start(
 ) -> ApiStream<SessionDown> {
     let (down, receiver) = mpsc::channel(QUEUE_ITEMS);
     let context = caller.context.clone();
-    tokio::spawn(context.charge(async move {
+    tasks::spawn(context.charge(async move {
         api.replica.metrics.node_streams.increment(1.0);
         tokio::select! {
             End = run(&api, caller, up, &down) => {}
@@ -669,7 +670,7 @@ impl<'a> NodeStream<'a> {
         // It begins here, in the stream's order. It ends in a task of its own, because a node that
         // stops reading must not keep a permit.
         if (&mut calling).now_or_never().is_none() {
-            tokio::spawn(calling);
+            tasks::spawn(calling);
         }
     }
 

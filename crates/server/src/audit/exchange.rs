@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use quorate_replica::{PeerMessage, RecordPart};
 use quorate_storage::RecordReader;
 use quorate_types::ReplicaId;
@@ -15,6 +16,7 @@ use crate::data::audit_hashes::HASHES_TOGETHER;
 use crate::membership::Known;
 use crate::peer::Peers;
 use crate::publish::Publisher;
+use crate::tasks;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Items or hashes, with the number of the first. It is a later one if the peer lacks some.
@@ -99,10 +101,8 @@ impl Exchange {
         match message {
             // Heartbeats come over the same connection, so it is not held up.
             PeerMessage::AskForRecord { part, from } => {
-                drop(tokio::spawn(timeout(
-                    ANSWER_TIMEOUT,
-                    self.clone().answer((peer, part, from)),
-                )));
+                let answering = self.clone().answer((peer, part, from));
+                tasks::spawn(timeout(ANSWER_TIMEOUT, answering).map(drop));
             }
             PeerMessage::Record {
                 part: RecordPart::Copied,

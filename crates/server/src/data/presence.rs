@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::boot::SharedDataDir;
 use crate::stop::{Stop, StopReason};
+use crate::tasks;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -14,7 +15,7 @@ pub(crate) async fn stop_when_deleted(data_dir: SharedDataDir, stop: Stop) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let data_dir = data_dir.clone();
-        let checked = tokio::task::spawn_blocking(move || data_dir.check_present());
+        let checked = tasks::spawn_blocking(move || data_dir.check_present());
         if let Ok(Err(error)) = checked.await {
             return stop.leave(StopReason::Storage(Arc::new(error)));
         }

@@ -18,6 +18,7 @@ use super::{Caller, Etcd, MESSAGE_BYTES_MAX};
 pub(super) use crate::admission::LARGE_BYTES;
 use crate::admission::{Counted, Permit};
 use crate::http::headers::GRPC_STATUS;
+use crate::tasks;
 
 /// Marks an answer as large, and holds its read's permit until it is encoded.
 #[derive(Clone)]
@@ -70,7 +71,7 @@ impl Etcd {
         work: impl FnOnce() -> Result<(T, usize), Status> + Send + 'static,
     ) -> Result<tonic::Response<T>, Status> {
         // The thread keeps the permit, because it goes on although its caller has left.
-        let (built, permit) = tokio::task::spawn_blocking(move || (work(), permit))
+        let (built, permit) = tasks::spawn_blocking(move || (work(), permit))
             .await
             .map_err(|_| Status::internal("quorate: the read failed; see the server's log"))?;
         let (answer, bytes) = built?;
@@ -110,7 +111,7 @@ fn encode_aside(mut body: Body, place: Large) -> Body {
     let (sender, frames) = mpsc::channel(4);
     let unsent = Some(Arc::clone(&place.unsent));
     let handle = tokio::runtime::Handle::current();
-    tokio::task::spawn_blocking(move || {
+    tasks::spawn_blocking(move || {
         handle.block_on(async move {
             let _place = place;
             while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use quorate_coord::kv::{
     Access, AuthChange, AuthError, AuthStore, KvCaller, Permission, ROOT, Secret,
 };
@@ -80,20 +81,22 @@ impl Etcd {
         self.change_as(&caller, change).await
     }
 
-    async fn change_as(
-        &self,
-        caller: &Caller,
+    fn change_as<'a>(
+        &'a self,
+        caller: &'a Caller,
         change: AuthChange,
-    ) -> Result<Option<pb::ResponseHeader>, Status> {
-        let command = Command::Auth {
-            caller: caller.user.clone(),
-            change,
-        };
-        match self.apply(caller, command).await? {
-            Reply::AuthChanged { .. } => {}
-            other => return Err(errors::unexpected(&other)),
-        }
-        Ok(Some(self.header(self.revision_now())))
+    ) -> BoxFuture<'a, Result<Option<pb::ResponseHeader>, Status>> {
+        Box::pin(async move {
+            let command = Command::Auth {
+                caller: caller.user.clone(),
+                change,
+            };
+            match self.apply(caller, command).await? {
+                Reply::AuthChanged { .. } => {}
+                other => return Err(errors::unexpected(&other)),
+            }
+            Ok(Some(self.header(self.revision_now())))
+        })
     }
 
     /// Checks a right, and returns an up-to-date version with the answer's header.

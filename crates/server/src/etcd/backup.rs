@@ -20,6 +20,7 @@ use tonic::Status;
 
 use super::{Caller, Etcd};
 use crate::admission::blocking::run_admitted;
+use crate::tasks;
 
 /// Bytes of a snapshot in one message, as in etcd.
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -145,7 +146,7 @@ impl Etcd {
             header,
             remaining_bytes: writer.size_bytes() as u64,
         };
-        let writing = tokio::task::spawn_blocking(move || {
+        let writing = tasks::spawn_blocking(move || {
             let _permit = permit;
             let written = writer
                 .write(BufWriter::with_capacity(CHUNK_BYTES, &mut chunks))

@@ -1,6 +1,6 @@
 //! The caller of etcd's API.
 
-use axum::http::HeaderMap;
+use axum::http::{Extensions, HeaderMap};
 use quorate_coord::Command;
 use quorate_coord::kv::{AuthError, AuthStore, KvCaller};
 use quorate_types::Principal;
@@ -82,7 +82,10 @@ impl Etcd {
     /// # Errors
     /// `UNAUTHENTICATED`: the token is not valid; `INVALID_ARGUMENT`: a malformed minimum revision.
     pub(crate) fn caller<T>(&self, request: &Request<T>) -> Result<Caller, Status> {
-        let headers: &HeaderMap = request.metadata().as_ref();
+        self.caller_of(request.metadata().as_ref(), request.extensions())
+    }
+
+    fn caller_of(&self, headers: &HeaderMap, extensions: &Extensions) -> Result<Caller, Status> {
         let min_revision = match headers.get(&MIN_REVISION) {
             None => 0,
             Some(text) => text
@@ -93,18 +96,18 @@ impl Etcd {
                     Status::invalid_argument(format!("quorate: `{MIN_REVISION}` is not a number"))
                 })?,
         };
-        let principal = request.extensions().get::<Principal>().cloned();
+        let principal = extensions.get::<Principal>().cloned();
         let principal = principal.unwrap_or_else(crate::tls::anonymous);
-        let credential = Credential::of(headers, request.extensions(), &principal);
+        let credential = Credential::of(headers, extensions, &principal);
         let version = self.replica.version();
         let user = credential.user(version.state.auth());
         Ok(Caller {
             has_ownerless_leases: headers.contains_key(&OWNERLESS),
-            retries: request.extensions().get::<Retries>().is_some(),
+            retries: extensions.get::<Retries>().is_some(),
             principal,
             user: user.map_err(|error| errors::of_auth(&error))?,
             min_revision,
-            context: CallContext::of(request.extensions()).clone(),
+            context: CallContext::of(extensions).clone(),
             credential,
         })
     }

@@ -1,5 +1,4 @@
-//! What every gRPC call of the etcd API passes, and the short way to the service that most calls
-//! are for.
+//! What every gRPC call of the etcd API passes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,39 +8,28 @@ use axum::body::Body;
 use axum::extract::State as Extract;
 use axum::http::{Request, Response};
 use axum::middleware::Next;
-use quorate_wire::etcd::etcdserverpb::kv_server::KvServer;
-use quorate_wire::etcd::etcdserverpb::lease_server::LeaseServer;
+use futures_util::FutureExt;
+use futures_util::future::Either;
 use tonic::Status;
-use tonic::codec::CompressionEncoding;
-use tonic::codegen::Service;
 
 use super::elsewhere::{HOLD_TIME, Retries};
-use super::{Etcd, MESSAGE_BYTES_MAX, answers, errors, led};
+use super::{Etcd, answers, dispatch, errors, led};
 use crate::access::{self, credential};
 use crate::http::send_away::Connection;
 use crate::policy::{Policy, Tag};
 use crate::replica::contact::{Contact, NO_LEADER_TIME};
 use crate::witness;
 
-/// The checks before each call, and the services that are called most.
+/// The checks before each call.
 #[derive(Clone)]
 pub(crate) struct Gate {
-    etcd: Etcd,
-    pub(super) kv: KvServer<Etcd>,
-    pub(super) lease: LeaseServer<Etcd>,
+    etcd: Arc<Etcd>,
 }
 
 impl Gate {
     pub(crate) fn new(etcd: &Etcd) -> Self {
-        Self {
-            etcd: etcd.clone(),
-            kv: KvServer::new(etcd.clone())
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .accept_compressed(CompressionEncoding::Gzip),
-            lease: LeaseServer::new(etcd.clone())
-                .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                .accept_compressed(CompressionEncoding::Gzip),
-        }
+        let etcd = Arc::new(etcd.clone());
+        Self { etcd }
     }
 
     pub(crate) fn is_stuck(&self) -> bool {
@@ -60,32 +48,19 @@ impl Gate {
             .await;
     }
 
-    /// Serves a call about keys or leases. The router would take a tenth of its time.
-    pub(crate) async fn call(&self, policy: &Policy, request: Request<Body>) -> Response<Body> {
-        self.pass(policy, request, async |request| {
-            let Ok(response) = if policy.has(Tag::DirectLease) {
-                self.lease.clone().call(request).await
-            } else {
-                self.kv.clone().call(request).await
-            };
-            response.map(Body::new)
-        })
-        .await
-    }
-
-    /// Passes a call on to `serve`, unless this server cannot serve it.
-    async fn pass(
+    /// Serves a call, unless this server cannot. `next` serves it if it is no RPC of etcd.
+    pub(crate) async fn call(
         &self,
         policy: &Policy,
         request: Request<Body>,
-        serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
+        next: Option<Next>,
     ) -> Response<Body> {
         if !policy.has(Tag::ForLeases) {
-            return self.check_and_serve(policy, request, serve).await;
+            return self.check_and_serve(policy, request, next).await;
         }
         let has_password = policy.has(Tag::Login) || credential::shows_token(request.headers());
         let connection = request.extensions().get::<Connection>().cloned();
-        let served = Box::pin(self.check_and_serve(policy, request, serve));
+        let served = Box::pin(self.check_and_serve(policy, request, next));
         let replica = &self.etcd.replica;
         let is_hopeless = |contact: &Contact| match policy.has(Tag::Login) {
             // The leader confirms a login at a server that lags.
@@ -128,7 +103,7 @@ impl Gate {
         &self,
         policy: &Policy,
         mut request: Request<Body>,
-        serve: impl AsyncFnOnce(Request<Body>) -> Response<Body>,
+        next: Option<Next>,
     ) -> Response<Body> {
         if let Some(why) = witness::refusal_of(&self.etcd.replica, policy) {
             return errors::not_served(why, policy, request.headers()).into_http();
@@ -156,13 +131,20 @@ impl Gate {
             return led::refusal().into_http();
         }
         let is_watch = policy.has(Tag::Watch);
-        let response = match crate::http::headers::timeout_of(request.headers()) {
+        let limit = crate::http::headers::timeout_of(request.headers());
+        let serving = match policy.etcd_rpc {
+            Some(rpc) => {
+                Either::Left(dispatch::serve(&self.etcd, rpc, request).map(|it| it.map(Body::new)))
+            }
+            None => Either::Right(next.expect("the router has sent it").run(request).boxed()),
+        };
+        let response = match limit {
             // Not every client cancels a call at its deadline, and a `Lock` would stay in line.
-            Some(limit) => match tokio::time::timeout(limit, serve(request)).await {
+            Some(limit) => match tokio::time::timeout(limit, serving).await {
                 Ok(response) => response,
                 Err(_) => Status::deadline_exceeded("context deadline exceeded").into_http(),
             },
-            None => serve(request).await,
+            None => serving.await,
         };
         if let Some(admitted) = admitted {
             admitted.note(&self.etcd.replica, &response);
@@ -183,6 +165,5 @@ pub(super) async fn pass(
     request: Request<Body>,
     next: Next,
 ) -> Response<Body> {
-    gate.pass(policy, request, async |request| next.run(request).await)
-        .await
+    gate.call(policy, request, Some(next)).await
 }

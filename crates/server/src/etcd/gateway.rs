@@ -40,6 +40,7 @@ use crate::http::meter::Meter;
 use crate::http::pacer::{Lane, Paced};
 use crate::http::refusal::{http_status, json_error, with_json};
 use crate::policy::{Policy, gateway_paths};
+use crate::tasks;
 use body::{Limit, Trouble, Values};
 
 /// Larger answers are converted to JSON on a blocking thread.
@@ -222,7 +223,7 @@ async fn exchange(
     let (end, ended) = oneshot::channel();
     let feeding = {
         let method = Arc::clone(method);
-        tokio::spawn(wrap.context.charge(async move {
+        tasks::spawn(wrap.context.charge(async move {
             let last_line = match feed(&method, &mut values, &sender).await {
                 Ok(()) => return,
                 Err(Trouble::Exceeds(limit)) => Some(stream_error_line(&exceeded(limit))),

@@ -42,7 +42,7 @@ impl Etcd {
             caller: caller.user.clone(),
             op,
         };
-        match self.apply(caller, command).await? {
+        match self.apply_inline(caller, command).await? {
             Reply::Kv { revision, reply } => Ok((revision, *reply)),
             other => Err(errors::unexpected(&other)),
         }

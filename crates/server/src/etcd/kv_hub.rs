@@ -21,6 +21,7 @@ use crate::context::CallContext;
 use crate::http::pacer::yield_to_ready;
 use crate::metrics::Metrics;
 use crate::publish::{Publisher, Version};
+use crate::tasks;
 
 /// After a piece that took this long, dispatching leaves the thread to others for as long.
 const LONG_PIECE: Duration = Duration::from_millis(10);
@@ -197,7 +198,7 @@ impl KvHub {
     fn release(&self, version: Arc<Version>) {
         let compacted = |it: &Version| it.state.kv().own_compacted();
         if compacted(&version) < compacted(&self.publisher.version()) {
-            tokio::task::spawn_blocking(|| drop(version));
+            tasks::spawn_blocking(|| drop(version));
         }
     }
 
@@ -291,7 +292,7 @@ impl Drop for KvStream {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else {
             return;
         };
-        runtime.spawn(Arc::clone(&self.hub).finish_closing(self.id));
+        tasks::spawn_on(&runtime, Arc::clone(&self.hub).finish_closing(self.id));
     }
 }
 

@@ -24,6 +24,7 @@ use crate::context::CallContext;
 use crate::http::send_away::Connection;
 use crate::publish::Version;
 use crate::replica::contact::Contact;
+use crate::tasks;
 
 /// etcd's limit for TTLs, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
@@ -144,9 +145,9 @@ impl Etcd {
                 let (replica, user) = (self.replica.clone(), caller.sharer());
                 let adopt = Command::Names(quorate_coord::NameCommand::Adopt { session });
                 // The keep-alive does not wait for the log. If this fails, the next one tries again.
-                tokio::spawn(
-                    async move { replica.propose_as(&CallContext::NONE, user, adopt).await },
-                );
+                tasks::spawn(async move {
+                    replica.propose_as(&CallContext::NONE, user, adopt).await;
+                });
             }
             match self.renew(session).await {
                 Answer::KeptAlive { ttl_ms, .. } => return Ok(seconds(ttl_ms)),

@@ -14,6 +14,7 @@ use quorate_types::Principal;
 use tonic::Status;
 
 use crate::admission::{Admission, Origin};
+use crate::tasks;
 
 /// bcrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -128,7 +129,7 @@ impl Passwords {
             .and_then(|it| Principal::new(it).ok())
             .unwrap_or_else(crate::tls::anonymous);
         let permit = self.admission.admit_login(origin, &user).await?;
-        let done = tokio::task::spawn_blocking(move || {
+        let done = tasks::spawn_blocking(move || {
             let _permit = permit;
             work()
         });

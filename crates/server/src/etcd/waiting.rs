@@ -12,6 +12,7 @@ use quorate_coord::kv::{Blob, KvChange, KvStore};
 use tokio::sync::{Notify, mpsc};
 
 use crate::publish::Publisher;
+use crate::tasks;
 
 /// Batches that a follower may lag. After that it is dropped, and has to catch up from a version.
 const QUEUE_BATCHES: usize = 64;
@@ -137,12 +138,12 @@ impl Waiting {
             self.lock().seen = self.publisher.version().state.kv().revision();
             let mut changes = self.publisher.changes();
             let table = Arc::downgrade(self);
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 loop {
                     changes.borrow_and_update();
                     // On a blocking thread, since one version may have a hundred thousand changes.
                     let table = Weak::clone(&table);
-                    let looked = tokio::task::spawn_blocking(move || {
+                    let looked = tasks::spawn_blocking(move || {
                         let waiting = table.upgrade()?;
                         let version = waiting.publisher.version();
                         waiting.look(version.state.kv());

@@ -11,7 +11,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use quorate_coord::kv::{Blob, KeyRange, KvError};
 use quorate_replica::admission::Use;
 use quorate_replica::{KvNotice, KvWatchRefusal, KvWatchSpec, NO_WATCH_ID};
@@ -27,7 +27,7 @@ use crate::http::meter::Meter;
 
 use crate::context::CallContext;
 use answer::Answer;
-pub(super) use service::{Mailbox, WatchService};
+pub(super) use service::{Mailbox, serve};
 
 type Answers = Pin<Box<dyn Stream<Item = Result<Answer, Status>> + Send>>;
 
@@ -49,15 +49,15 @@ impl Etcd {
         };
         let hearing = context.charge(hearing);
         let hearing = match meter {
-            Some(meter) => tokio::spawn(meter.pace(hearing)),
-            None => tokio::spawn(hearing),
+            Some(meter) => meter.pace(hearing).boxed(),
+            None => hearing.boxed(),
         };
         let telling = Telling {
             etcd: self.clone(),
             reader,
             notices: Vec::new().into_iter(),
             parts: VecDeque::new(),
-            hearing: AbortOnDropHandle::new(hearing),
+            hearing: AbortOnDropHandle::new(tokio::spawn(hearing)),
         };
         let answers = stream::unfold(Some(telling), |telling| async {
             let mut telling = telling?;

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 use super::diagnosis::expired_within_ms;
 use super::outages::{Knowledge, Measured};
 use super::{History, lock, outages};
-use crate::clock;
 use crate::context::CallContext;
+use crate::{clock, tasks};
 
 /// On average, a quorum is lost half an interval after its last confirmation.
 const HALF_INTERVAL_MS: u64 = 500;
@@ -142,7 +142,7 @@ pub(crate) fn on_quorum_confirmed(history: &Arc<History>) {
             length_ms,
             ended_at: state.cluster_time(),
         };
-        tokio::spawn(settle(Arc::clone(history), gap));
+        tasks::spawn(settle(Arc::clone(history), gap));
     }
 }
 
@@ -150,7 +150,9 @@ pub(super) fn on_announcement(history: &Arc<History>, index: LogIndex, announced
     let correction = lock(&history.gaps).correct(index, announced_ms, clock::wall().0);
     if let Some(own_ms) = correction {
         let history = Arc::clone(history);
-        tokio::spawn(async move { announce(&history, own_ms).await });
+        tasks::spawn(async move {
+            announce(&history, own_ms).await;
+        });
     }
 }
 
@@ -206,7 +208,7 @@ async fn settle(history: Arc<History>, mut gap: Gap) {
     ))
     .await;
     // It looks at every group.
-    tokio::task::spawn_blocking(move || {
+    tasks::spawn_blocking(move || {
         if !outages::is_recorded(&history.replica.version().state, gap.id) {
             let measured = Measured::Outage(gap.outage(&history).into());
             history.enqueue(gap.id, measured, knowledge);

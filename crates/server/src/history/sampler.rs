@@ -7,14 +7,13 @@ use std::time::Duration;
 use quorate_consensus::Role;
 use quorate_replica::Status;
 use quorate_types::Time;
-use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
 use super::{EVENTS_MAX, History, LostElection, Sample, lock, push_bounded};
 use crate::admission::memory::EXPIRY_BYTES;
-use crate::clock;
 use crate::peer::Peers;
 use crate::warnings::ServerWarnings;
+use crate::{clock, tasks};
 
 const SAVE_INTERVAL_S: u64 = 60;
 /// An outage is saved sooner, since another one may follow.
@@ -40,7 +39,7 @@ pub(super) fn sample(history: &History) -> Sample {
 }
 
 pub(super) async fn sample_forever(history: Arc<History>, warnings: Arc<ServerWarnings>) {
-    let mut saving: Option<JoinHandle<()>> = None;
+    let mut saving: Option<tasks::Blocking<()>> = None;
     let mut servers = super::timelines::ServerWatch::default();
     history.note_calls(&history.replica.metrics, clock::wall().0);
     for second in 1..u64::MAX {
@@ -79,10 +78,10 @@ pub(super) async fn sample_forever(history: Arc<History>, warnings: Arc<ServerWa
         };
         if (is_first || second.is_multiple_of(interval_s))
             // Not awaited, since this loop tells the others of a stalled disk.
-            && saving.as_ref().is_none_or(JoinHandle::is_finished)
+            && saving.as_ref().is_none_or(tasks::Blocking::is_finished)
         {
             let history = Arc::clone(&history);
-            saving = Some(spawn_blocking(move || history.save()));
+            saving = Some(tasks::spawn_blocking(move || history.save()));
         }
     }
 }

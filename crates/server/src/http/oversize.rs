@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream};
 use axum::http::{Request, Response, Version, header};
-use futures_util::StreamExt;
+use futures_util::{FutureExt, StreamExt};
 use hyper::body::{Body as _, Incoming};
 use tonic::Code;
 
 use super::refusal::json_error;
 use crate::policy::{Policy, Tag};
+use crate::tasks;
 
 /// Largest body, or value of a stream: the largest request in base64, and its field names. The
 /// service checks the exact limit.
@@ -39,5 +40,5 @@ pub(super) fn refuse(request: Request<Incoming>) -> Response<Body> {
 /// would see only a reset connection.
 pub(crate) fn discard(mut body: BodyDataStream) {
     let reading = async move { while let Some(Ok(_)) = body.next().await {} };
-    tokio::spawn(tokio::time::timeout(DISCARD_TIME, reading));
+    tasks::spawn(tokio::time::timeout(DISCARD_TIME, reading).map(drop));
 }

@@ -16,6 +16,8 @@ use std::time::{Duration, Instant};
 use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
+use crate::tasks;
+
 /// The time slice of each thread.
 const SLICE_US: u64 = 3_000;
 /// Tasks woken for each thread in a turn. tokio ends a turn after 61, so more would pile up.
@@ -370,7 +372,7 @@ impl Paced {
         }
         let mut paced = Self::new(Arc::clone(&self.lane));
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { paced.in_turn(|| drop(state)).await });
+            tasks::spawn_on(&runtime, async move { paced.in_turn(|| drop(state)).await });
         }
     }
 

@@ -15,6 +15,7 @@ use super::{LANES, Levels, LostDisks, Probation, lane_name};
 use crate::config::UPGRADE_STEP;
 use crate::data::boot::SharedDataDir;
 use crate::membership::Known;
+use crate::tasks;
 use crate::tls::Names;
 
 /// The format of the peer connections. Servers with an older one are refused.
@@ -462,10 +463,9 @@ impl Introduction {
             None => {}
         }
         let introduction = Arc::clone(self);
-        let remembered = tokio::task::spawn_blocking(move || {
-            introduction.data_dir.remember_peer(peer, presented)
-        })
-        .await;
+        let remembered =
+            tasks::spawn_blocking(move || introduction.data_dir.remember_peer(peer, presented))
+                .await;
         match remembered {
             Ok(Ok(())) => {
                 self.disks

@@ -28,6 +28,7 @@ use super::{Peers, lane_name};
 use crate::inbox::Inbox;
 use crate::membership::{FAREWELL, Known};
 use crate::metrics::Metrics;
+use crate::tasks;
 use crate::tls::{Names, Port};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -175,7 +176,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 shared.inbox.push(Input::PeerConnected { peer });
             }
             let is_fallback = accepted.is_fallback;
-            let reader = peering.spawn(Arc::clone(&shared).read(accepted));
+            let reader = tasks::spawn_on(&peering, Arc::clone(&shared).read(accepted));
             let _abort_on_drop = AbortOnDrop(reader.abort_handle());
             let before = shared
                 .readers

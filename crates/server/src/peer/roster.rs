@@ -12,6 +12,7 @@ use super::{Dialler, Introduction, Peers, dial_forever};
 use crate::inbox::Inbox;
 use crate::membership::{FAREWELL, Known};
 use crate::metrics::Metrics;
+use crate::tasks;
 use crate::tls::Port;
 
 /// Keeps the links of [`Peers`] in line with the membership.
@@ -105,7 +106,7 @@ impl Roster {
                     metrics: Arc::clone(&self.metrics),
                     memory: Arc::clone(&self.peers.memory),
                 };
-                tokio::spawn(dial_forever(dialler)).abort_handle()
+                tasks::spawn(dial_forever(dialler)).abort_handle()
             })
             .collect();
         Dialled {

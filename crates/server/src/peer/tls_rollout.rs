@@ -15,6 +15,7 @@ use crate::config::ServerConfig;
 use crate::membership::Known;
 use crate::metrics::Metrics;
 use crate::stop::{Stop, StopReason};
+use crate::tasks;
 
 /// The peers with which TLS has worked. Both directions count, because only the dialler checks the
 /// host's name in a certificate.
@@ -122,7 +123,7 @@ pub(crate) async fn finish(introduction: Arc<Introduction>, metrics: Arc<Metrics
     }
     // The disk comes first, so that no restart allows plaintext again after the warning has ended.
     let data_dir = introduction.data_dir.clone();
-    match tokio::task::spawn_blocking(move || data_dir.forget_plaintext_peers()).await {
+    match tasks::spawn_blocking(move || data_dir.forget_plaintext_peers()).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => return stop.leave(StopReason::Storage(Arc::new(error))),
         Err(_) => return, // the server stops

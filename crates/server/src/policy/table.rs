@@ -136,8 +136,6 @@ pub(super) fn prefixes() -> Vec<(&'static str, Policy)> {
         ("/api/", policy![Role(View), Read]),
         // Unknown methods of these services are refused in the way that the service is served.
         ("/grpc.health.v1.Health/", policy![None, Vital]),
-        ("/etcdserverpb.KV/", policy![None, Other, DirectKv]),
-        ("/etcdserverpb.Lease/", policy![None, Other, DirectLease]),
         (
             "/etcdserverpb.Watch/",
             policy![None, Stream, StreamsRequests],

@@ -47,8 +47,6 @@ fn describe(path: &str) -> String {
         ("diagnosis", policy.has(Tag::Diagnosis)),
         ("keep-alives", policy.has(Tag::KeepAlives)),
         ("probe", policy.has(Tag::Probe)),
-        ("direct-kv", policy.has(Tag::DirectKv)),
-        ("direct-lease", policy.has(Tag::DirectLease)),
         ("for-leases", policy.has(Tag::ForLeases)),
         ("login", policy.has(Tag::Login)),
         ("watch", policy.has(Tag::Watch)),

@@ -13,6 +13,7 @@ use super::FIRST_BYTE_TIMEOUT;
 use crate::admission::Counted;
 use crate::http::pacer::{Paced, Pacer};
 use crate::http::slots::Slot;
+use crate::tls::Stream;
 
 /// The bytes of one turn.
 const TURN_BYTES: usize = 128 << 10;
@@ -71,8 +72,8 @@ struct Opening {
 }
 
 /// It offers no vectored writes, for the reason of [`quorate_wire::Unvectored`].
-pub(super) struct Socket<S> {
-    stream: S,
+pub(super) struct Socket {
+    stream: Box<dyn Stream>,
     reading: Direction,
     writing: Direction,
     /// Since when the connection has read without a break.
@@ -82,8 +83,13 @@ pub(super) struct Socket<S> {
     _slot: Arc<Slot>,
 }
 
-impl<S> Socket<S> {
-    pub(super) fn new(stream: S, pacer: &Arc<Pacer>, slot: Arc<Slot>, reserved: Counted) -> Self {
+impl Socket {
+    pub(super) fn new(
+        stream: Box<dyn Stream>,
+        pacer: &Arc<Pacer>,
+        slot: Arc<Slot>,
+        reserved: Counted,
+    ) -> Self {
         Self {
             stream,
             reading: Direction::new(pacer),
@@ -108,7 +114,7 @@ impl<S> Socket<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
+impl AsyncRead for Socket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -140,7 +146,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<S> {
+impl AsyncWrite for Socket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

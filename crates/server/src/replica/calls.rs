@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use quorate_coord::kv::KvOp;
 use quorate_coord::tree::TreeCommand;
 use quorate_coord::{Command, State};
@@ -18,6 +19,7 @@ use crate::context::CallContext;
 use crate::inbox::{Call, Inbox, Responder};
 use crate::metrics::Metrics;
 use crate::publish::Publisher;
+use crate::tasks;
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -61,7 +63,7 @@ fn releases(command: &Command, state: &State) -> bool {
 /// Moves a command out of its connection's buffers. The log and the state keep its bytes, so
 /// closing the connection would not free them. A clone would share them.
 fn detach(command: &mut Command) {
-    let copy = uncharged(|| postcard::from_bytes(&postcard::to_stdvec(command)?));
+    let copy = uncharged(|| quorate_codec::copy_command(command));
     if let Ok(copy) = copy {
         *command = copy;
     }
@@ -77,12 +79,14 @@ impl Calls {
     }
 
     /// Like [`call`](Self::call), for requests that are neither admitted nor traced.
-    pub(crate) async fn ask(&self, request: Request) -> Response {
-        assert!(
-            !matches!(request, Request::Propose(_) | Request::Read),
-            "it needs a context"
-        );
-        self.call(&CallContext::NONE, request).await
+    pub(crate) fn ask(&self, request: Request) -> BoxFuture<'_, Response> {
+        Box::pin(async move {
+            assert!(
+                !matches!(request, Request::Propose(_) | Request::Read),
+                "it needs a context"
+            );
+            self.call(&CallContext::NONE, request).await
+        })
     }
 
     /// Submits a call once it is admitted, and waits for its answer. If the server stops meanwhile,
@@ -111,11 +115,11 @@ impl Calls {
                 return drop(sender.send((response, permit)));
             };
             if matches!(response, Response::Unknown) {
-                runtime.spawn(calls.hold_until_applied(permit.take()));
+                tasks::spawn_on(&runtime, calls.hold_until_applied(permit.take()));
             }
             // This runs on the step thread, and an abandoned answer may hold a million keys.
             if let Err(abandoned) = sender.send((response, permit)) {
-                runtime.spawn_blocking(|| drop(abandoned));
+                tasks::spawn_blocking_on(&runtime, || drop(abandoned));
             }
         };
         self.submit(request, Box::new(|response| responder(response, permit)));

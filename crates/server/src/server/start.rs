@@ -54,7 +54,7 @@ use crate::tls::Ports;
 use crate::traces::Traces;
 use crate::warnings::ServerWarnings;
 use crate::zookeeper::{self, ZooKeeperPort};
-use crate::{clock, http, operation_watch, overload, slow_leader, upkeep};
+use crate::{clock, http, operation_watch, overload, slow_leader, tasks, upkeep};
 
 const CALLS_MAX: usize = 65_536;
 /// A step that runs this late counts as a stall (protocol, section 2).
@@ -155,7 +155,7 @@ pub(super) fn start(
         limits.clients /= 2;
         let listener = into_tokio(bound)?;
         let serving = zookeeper::serve_forever(Arc::clone(replica), port, listener, limits.clients);
-        running.zookeeper = Some(AbortOnDropHandle::new(tokio::spawn(serving)));
+        running.zookeeper = Some(AbortOnDropHandle::new(tasks::spawn(serving)));
     }
     running.clients = Some(Clients::serve(ClientListener {
         listener,
@@ -433,7 +433,7 @@ impl Parts {
         handshakes_max: usize,
     ) {
         let (replica, exchange) = (&self.replica, peering.exchange);
-        tokio::spawn(peer::accept_forever(PeerListener {
+        tasks::spawn(peer::accept_forever(PeerListener {
             handshakes_max,
             listener,
             introduction: Arc::clone(&self.introduction),
@@ -445,16 +445,19 @@ impl Parts {
             intercept: Box::new(move |peer, message| exchange.take(peer, message)),
             peering: peering.transport.clone(),
         }));
-        tokio::spawn(peering.keeper.run_forever(Arc::clone(replica)));
-        peering.transport.spawn(roster::follow_forever(Roster {
-            own: replica.own,
-            known: replica.membership.clone(),
-            peers: Arc::clone(&self.peers),
-            introduction: Arc::clone(&self.introduction),
-            tls: self.certificates.peer.clone(),
-            inbox: Arc::clone(&replica.calls.inbox),
-            metrics: Arc::clone(&replica.metrics),
-        }));
+        tasks::spawn(peering.keeper.run_forever(Arc::clone(replica)));
+        tasks::spawn_on(
+            &peering.transport,
+            roster::follow_forever(Roster {
+                own: replica.own,
+                known: replica.membership.clone(),
+                peers: Arc::clone(&self.peers),
+                introduction: Arc::clone(&self.introduction),
+                tls: self.certificates.peer.clone(),
+                inbox: Arc::clone(&replica.calls.inbox),
+                metrics: Arc::clone(&replica.metrics),
+            }),
+        );
     }
 
     fn start_apis(&self, config: &ServerConfig, running: &RunningServer) -> (Arc<NativeApi>, Etcd) {
@@ -477,7 +480,7 @@ impl Parts {
             ZooKeeperPort::new(port, certificates.client.clone(), key_space.quota_bytes)
         });
         let (node_hub, dispatching) = NodeHub::new(Arc::clone(&self.replica.publisher));
-        tokio::spawn(dispatching);
+        tasks::spawn(dispatching);
         let api = NativeApi {
             replica: replica(),
             member_changes,
@@ -518,25 +521,25 @@ impl Parts {
             || running.stop.clone(),
         );
         let (history, overdue) = (Arc::clone(&api.history), Arc::clone(&api.overdue));
-        tokio::spawn(follow_contact(replica(), history, overdue));
-        tokio::spawn(notes::propose_forever(
+        tasks::spawn(follow_contact(replica(), history, overdue));
+        tasks::spawn(notes::propose_forever(
             replica(),
             self.key.clone(),
             self.audit.clone(),
         ));
-        tokio::spawn(overload::follow_forever(replica(), Arc::clone(&self.peers)));
-        tokio::spawn(slow_leader::follow_forever(
+        tasks::spawn(overload::follow_forever(replica(), Arc::clone(&self.peers)));
+        tasks::spawn(slow_leader::follow_forever(
             replica(),
             Arc::clone(&self.watched),
         ));
         history::spawn_observers(&api.history, Arc::clone(&api.warnings));
         let publisher = Arc::clone(&self.replica.publisher);
-        tokio::spawn(operation_watch::log_forever(Arc::clone(&publisher)));
-        tokio::spawn(async move { publisher.forget_forever().await });
+        tasks::spawn(operation_watch::log_forever(Arc::clone(&publisher)));
+        tasks::spawn(async move { publisher.forget_forever().await });
         let (tls, refresh) = (self.certificates.clone(), Arc::clone(&running.refresh));
-        tokio::spawn(upkeep::keep_up_forever(tls, metrics(), refresh));
-        tokio::spawn(stop_when_deleted(running.data_dir.clone(), stop()));
-        tokio::spawn(tls_rollout::finish(
+        tasks::spawn(upkeep::keep_up_forever(tls, metrics(), refresh));
+        tasks::spawn(stop_when_deleted(running.data_dir.clone(), stop()));
+        tasks::spawn(tls_rollout::finish(
             Arc::clone(&self.introduction),
             metrics(),
             stop(),

@@ -19,6 +19,7 @@ use quorate_types::{LogIndex, Revision, TraceId};
 use super::{Span, Traces};
 use crate::config::CALL_TIMEOUT;
 use crate::publish::Publisher;
+use crate::tasks;
 
 static TRACE_PARENT: HeaderName = HeaderName::from_static("traceparent");
 const STEPS_MAX: usize = 16_384;
@@ -187,7 +188,7 @@ impl TracedRequest {
             quorate_replica::Response::ReadAt { index } => {
                 self.send("read index", [self.began, SystemTime::now()], index);
             }
-            quorate_replica::Response::Applied { index, .. } => drop(tokio::spawn(
+            quorate_replica::Response::Applied { index, .. } => drop(tasks::spawn(
                 self.finish_command(index, Arc::clone(publisher)),
             )),
             _ => {}

@@ -16,7 +16,7 @@ use quorate_types::{Time, TraceId};
 use quorate_wire::api::CONTRACT;
 use quorate_zookeeper::wire::frame_length;
 use quorate_zookeeper::{Call, Closed, Connection, Output, Peer, View};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{ZooKeeperPort, words};
@@ -27,6 +27,7 @@ use crate::http::pacer::yield_to_ready;
 use crate::http::slots::Slot;
 use crate::replica::ReplicaHandle;
 use crate::replica::contact::WATCH_LAG_MAX;
+use crate::tls::Stream;
 use crate::{clock, witness};
 
 const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(10);
@@ -87,10 +88,7 @@ struct Driver<'a> {
 type Answer = (Response, bool);
 
 impl Accepted<'_> {
-    pub(super) async fn serve<S>(self, mut stream: S) -> io::Result<()>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-    {
+    pub(super) async fn serve(self, mut stream: Box<dyn Stream>) -> io::Result<()> {
         let mut first = [0; 4];
         timeout(FIRST_BYTES_TIMEOUT, stream.read_exact(&mut first)).await??;
         let last_bytes = match words::answer(&self, first).await {
@@ -116,10 +114,7 @@ impl Accepted<'_> {
     }
 
     /// Returns the bytes that are left to send.
-    async fn serve_session<S>(&self, stream: &mut S, first: [u8; 4]) -> Vec<u8>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-    {
+    async fn serve_session(&self, stream: &mut Box<dyn Stream>, first: [u8; 4]) -> Vec<u8> {
         let context = CallContext::detached(Origin {
             source: Source::Connection(self.peer.address),
             ..Origin::SERVER
@@ -175,10 +170,10 @@ impl Accepted<'_> {
 }
 
 impl Driver<'_> {
-    async fn run<S>(&mut self, stream: &mut S) -> Result<std::convert::Infallible, Ended>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-    {
+    async fn run(
+        &mut self,
+        stream: &mut Box<dyn Stream>,
+    ) -> Result<std::convert::Infallible, Ended> {
         let (accepted, context) = (self.accepted, self.context);
         let woken = accepted
             .port

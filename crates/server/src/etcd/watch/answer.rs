@@ -15,6 +15,7 @@ use tonic::Status;
 
 use crate::admission::Intake;
 use crate::etcd::{MESSAGE_BYTES_MAX, convert};
+use crate::tasks;
 
 /// What gRPC puts before a message: a flag and the length.
 const PREFIX_BYTES: usize = 5;
@@ -56,7 +57,7 @@ impl Drop for Events {
             && let Ok(runtime) = Handle::try_current()
         {
             let events = take(&mut self.0);
-            runtime.spawn_blocking(|| drop(events));
+            tasks::spawn_blocking_on(&runtime, || drop(events));
         }
     }
 }

@@ -1,15 +1,12 @@
 //! The gRPC service of watches. The generated one would encode each event again for each watch,
 //! into a buffer that its stream keeps.
 
-use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use axum::http;
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::stream::{self, Empty, Stream, StreamExt};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
@@ -17,63 +14,38 @@ use quorate_replica::admission::{BULK_ANSWER_BYTES, Use, Work};
 use quorate_wire::SmallBuffers;
 use quorate_wire::etcd::etcdserverpb as pb;
 use tonic::body::Body;
-use tonic::codec::CompressionEncoding;
-use tonic::codegen::Service;
-use tonic::server::{Grpc, NamedService, StreamingService};
+use tonic::server::StreamingService;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Answers;
 use super::answer::{Answer, Pieces};
 use crate::admission::{Admission, Counted, Intake};
 use crate::context::CallContext;
+use crate::etcd::Etcd;
+use crate::etcd::dispatch::grpc;
 use crate::etcd::kv_hub::reader::MEMORY_WAIT_MAX;
-use crate::etcd::{Etcd, MESSAGE_BYTES_MAX};
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-#[derive(Clone)]
-pub(crate) struct WatchService(pub(crate) Etcd);
-
-impl NamedService for WatchService {
-    const NAME: &str = pb::watch_server::SERVICE_NAME;
-}
-
-impl Service<http::Request<Body>> for WatchService {
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
+pub(in crate::etcd) async fn serve(
+    etcd: &Etcd,
+    request: http::Request<axum::body::Body>,
+) -> http::Response<Body> {
+    let mut grpc = grpc(SmallBuffers::<pb::WatchResponse, pb::WatchRequest>::default());
+    let is_json = CallContext::of(request.extensions()).origin.is_json;
+    let mut answers = None;
+    let mut response = grpc
+        .streaming(WatchMethod(etcd, &mut answers), request)
+        .await;
+    if let Some(answers) = answers {
+        let gateway = is_json.then(Mailbox::default);
+        response.extensions_mut().insert(gateway.clone());
+        let admission = Arc::clone(&etcd.replica.calls.admission);
+        *response.body_mut() = Body::new(StreamBody::new(frames(answers, admission, gateway)));
     }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let etcd = self.0.clone();
-        Box::pin(async move {
-            if request.uri().path() != "/etcdserverpb.Watch/Watch" {
-                return Ok(Status::unimplemented("").into_http());
-            }
-            let mut grpc =
-                Grpc::new(SmallBuffers::<pb::WatchResponse, pb::WatchRequest>::default())
-                    .max_decoding_message_size(MESSAGE_BYTES_MAX)
-                    .accept_compressed(CompressionEncoding::Gzip);
-            let is_json = CallContext::of(request.extensions()).origin.is_json;
-            let mut answers = None;
-            let mut response = grpc
-                .streaming(WatchMethod(&etcd, &mut answers), request)
-                .await;
-            if let Some(answers) = answers {
-                let gateway = is_json.then(Mailbox::default);
-                response.extensions_mut().insert(gateway.clone());
-                let admission = Arc::clone(&etcd.replica.calls.admission);
-                *response.body_mut() =
-                    Body::new(StreamBody::new(frames(answers, admission, gateway)));
-            }
-            Ok(response)
-        })
-    }
+    response
 }
 
 /// Lets tonic decode the requests, and keeps the answers from it.
