@@ -60,7 +60,7 @@ const TABLE: &[Row] = &[
     row(
         "agent",
         &[
-            "text", "times", "settings", "wire", "merge", "client", "failover", "lifeline",
+            "times", "settings", "wire", "merge", "client", "failover", "lifeline",
         ],
     ),
     row("store", &["client"]),

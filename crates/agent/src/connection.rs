@@ -61,3 +61,11 @@ pub fn connection_hint(error: &str) -> Option<&'static str> {
     let (_, hint) = HINTS.iter().find(|(words, _)| error.contains(words))?;
     Some(hint)
 }
+
+/// An error's message, followed by that of its source.
+pub(crate) fn with_cause(error: &dyn std::error::Error) -> String {
+    match error.source() {
+        Some(cause) => format!("{error}: {cause}"),
+        None => error.to_string(),
+    }
+}

@@ -11,7 +11,6 @@ use quorate_client::{Client, ClusterIdentity};
 
 use crate::config::Config;
 use crate::journal::write_durably;
-use crate::log::log;
 use crate::serve::AgentError;
 use crate::session::{file_name, state_directories};
 
@@ -57,9 +56,9 @@ pub(crate) fn recall(client: &Client, config: &Config) -> Result<Client, AgentEr
 pub(crate) async fn remember(client: &Client, config: &Config) -> Infallible {
     let (identity, paths) = (client.learned_identity().await, paths(config));
     while !paths.iter().any(|path| write(path, identity).is_ok()) {
-        log(&format!(
-            "warning: cannot store the cluster's identity in {paths:?}, so a restart would forget it; set `state_dir`"
-        ));
+        tracing::warn!(
+            "cannot store the cluster's identity in {paths:?}, so a restart would forget it; set `state_dir`"
+        );
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     std::future::pending().await

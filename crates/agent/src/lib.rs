@@ -21,7 +21,6 @@ mod health;
 mod identity;
 mod journal;
 mod lease;
-mod log;
 mod output;
 pub mod process;
 pub mod resp;
@@ -34,5 +33,4 @@ pub mod supervisor;
 
 pub use config::{Config, ConfigError, ServerLogin};
 pub use connection::connection_hint;
-pub use log::log;
 pub use serve::{AgentError, serve};

@@ -82,7 +82,7 @@ pub(crate) async fn start(
 ) -> Result<(), AgentError> {
     let listener = bind(config.listen).await?;
     if let Some(address) = config.metrics_listen {
-        tokio::spawn(metrics::serve(bind(address).await?, databases.clone()));
+        metrics::start(bind(address).await?, databases.clone());
     }
     let events = broadcast::Sender::new(256);
     for database in &mut databases {

@@ -36,8 +36,8 @@ pub enum AgentError {
 }
 
 /// Runs the steps that the servers order and manages the file's databases, until `stop` is ready.
-/// It logs to standard error, waits for servers that are away, and replaces lost sessions. `config`
-/// may change meanwhile. The process has to exit when this returns.
+/// It waits for servers that are away, and replaces lost sessions. `config` may change meanwhile.
+/// The process has to exit when this returns. The subscriber of `tracing` must never block.
 ///
 /// Run it and `client` on a runtime with one thread. A call that hangs, as on a dead disk, then
 /// stops the keep-alives too. Otherwise the node's last health result would count for ever.

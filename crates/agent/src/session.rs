@@ -16,9 +16,9 @@ use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::config::{Config, HealthCommand};
+use crate::connection::{connection_hint, with_cause};
 use crate::health::probe;
 use crate::journal::Journal;
-use crate::log::log;
 use crate::role::Member;
 use crate::serve::AgentError;
 use crate::step::run_step;
@@ -125,10 +125,10 @@ impl Agent {
         }
         match (offered.take(), &health) {
             (Some((_, was)), NodeHealth::Failing(why)) if !fails(&was) => {
-                log(&format!("this node counts as unhealthy: {why:?}"));
+                tracing::warn!("this node counts as unhealthy: {why:?}");
             }
             (Some((_, was)), now) if fails(&was) && !fails(now) => {
-                log("this node no longer counts as unhealthy");
+                tracing::info!("this node no longer counts as unhealthy");
             }
             _ => {}
         }
@@ -147,11 +147,11 @@ impl Agent {
                 // Its own last session, if it was killed.
                 Err(error) if error.api_kind() == Some(ApiErrorKind::NodeLive) => {
                     if !std::mem::replace(&mut has_told, true) {
-                        log(&format!(
-                            "note: another agent works on node {}; waiting until its session ends. \
+                        tracing::warn!(
+                            "another agent works on node {}; waiting until its session ends. \
                              If that agent still runs, give this one another `node`",
                             self.node
-                        ));
+                        );
                     }
                 }
                 offered => return offered.map(|token| token.expect("nothing was offered before")),
@@ -199,9 +199,9 @@ impl Agent {
         let since = self.make_offer().await?;
         self.was_accepted.store(true, Ordering::SeqCst);
         if let Err(error) = self.journal.begin_at(since) {
-            log(&format!("note: write the journal: {error}"));
+            tracing::warn!("write the journal: {error}");
         }
-        log(&format!("working on node {}", self.node));
+        tracing::info!("working on node {}", self.node);
         let orders = self.session.serve_orders(|order, progress| {
             let agent = Arc::clone(self);
             async move {
@@ -234,7 +234,7 @@ impl Agent {
         if let Ok(Some(_lock)) = self.journal.try_lock() {
             drop(timeout(CLOSE_TIMEOUT, self.session.clone().close()).await);
         } else {
-            log("note: the running command goes on until the session ends");
+            tracing::info!("the running command goes on until the session ends");
             std::mem::forget(self);
         }
     }
@@ -280,9 +280,7 @@ fn open_journal(config: &Config, session: &Session) -> Result<Journal, AgentErro
         // As in a container without a writable home: docs/reference/agent.md#the-file.
         let temporary = tempfile::Builder::new().prefix("quorate-agent-").tempdir();
         if let Ok(journal) = temporary.and_then(|it| Journal::open(it.keep())) {
-            log(&format!(
-                "warning: cannot {failure}; every interrupted step will need an operator"
-            ));
+            tracing::warn!("cannot {failure}; every interrupted step will need an operator");
             return Ok(journal);
         }
     }
@@ -297,7 +295,7 @@ fn is_transient(error: &Error) -> bool {
     ) || error.api_kind() == Some(ApiErrorKind::NewerContract)
 }
 
-/// Runs the steps that the servers order, and logs them to standard error, until `stop` is ready.
+/// Runs the steps that the servers order, until `stop` is ready.
 /// It waits for servers that are away, and replaces a lost session. `config` may change meanwhile.
 pub(crate) async fn serve_steps(
     client: &Client,
@@ -357,22 +355,18 @@ pub(crate) async fn serve_steps(
         };
         let mut pause = RETRY_INTERVAL;
         match ended {
-            Ok(()) => log("note: the session was lost; opening another one"),
+            Ok(()) => tracing::warn!("the session was lost; opening another one"),
             Err(error) if is_transient(&error) => {
-                let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
-                let said = format!("{error}{}", cause.unwrap_or_default());
-                log(&format!("note: waiting for the servers: {said}"));
-                if let Some(hint) = crate::connection_hint(&said) {
-                    log(&format!("hint: {hint}"));
+                let said = with_cause(&error);
+                tracing::warn!("waiting for the servers: {said}");
+                if let Some(hint) = connection_hint(&said) {
+                    tracing::warn!("hint: {hint}");
                 }
             }
             // Exiting would stop the primary too, whose session may outlast a changed password.
             Err(error) if was_accepted && first.database.is_some() => {
-                let cause = std::error::Error::source(&error).map(|it| format!(": {it}"));
-                let cause = cause.unwrap_or_default();
-                log(&format!(
-                    "warning: {error}{cause}; correct that, and restart this agent"
-                ));
+                let said = with_cause(&error);
+                tracing::warn!("{said}; correct that, and restart this agent");
                 pause = REFUSED_INTERVAL;
             }
             Err(error) => return Err(AgentError::Refused(error)),

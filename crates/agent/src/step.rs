@@ -17,7 +17,6 @@ use tokio::time::{interval, sleep, timeout};
 use crate::config::Recipe;
 use crate::journal::{Entry, Fate};
 use crate::lease::Line;
-use crate::log::log;
 use crate::output::{Log, last_line, last_line_of};
 use crate::process;
 use crate::role::Member;
@@ -95,12 +94,13 @@ pub(crate) async fn run_step(
     match &report.outcome {
         StepOutcome::Done => step.log("done"),
         StepOutcome::Failed(why) | StepOutcome::NeedsOperator(why) => {
-            step.log(&format!("failed: {why:?}"));
+            let (step, operation) = (order.order.step, order.order.operation);
+            tracing::warn!("step {step} of operation {operation}: failed: {why:?}");
         }
     }
     (report.stdout, report.stderr) = step.output;
     if let Err(error) = agent.journal.prune() {
-        log(&format!("note: old logs of steps stay: {error}"));
+        tracing::warn!("old logs of steps stay: {error}");
     }
     report
 }
@@ -108,10 +108,11 @@ pub(crate) async fn run_step(
 impl Step<'_> {
     fn log(&self, what: &str) {
         let order = &self.order.order;
-        log(&format!(
+        tracing::info!(
             "step {} of operation {}: {what}",
-            order.step, order.operation
-        ));
+            order.step,
+            order.operation
+        );
     }
 
     async fn carry_out(&mut self) -> Result<(), StepOutcome> {
@@ -193,7 +194,7 @@ impl Step<'_> {
         let order = &self.order.order;
         let token = order.token;
         if let Err(error) = (Entry { token, fate }).write(&self.agent.journal.path_of(order)) {
-            log(&format!("note: write the journal: {error}"));
+            tracing::warn!("write the journal: {error}");
         }
     }
 

@@ -13,7 +13,6 @@ use tokio::sync::{oneshot, watch};
 
 use super::config::DatabaseConfig;
 use super::{Published, exec, redis};
-use crate::log::log;
 
 /// The pause after a failed attempt doubles, because each may fork the database.
 const RETRY_MIN: Duration = Duration::from_millis(200);
@@ -175,10 +174,7 @@ impl Saver {
                 .map(Err),
         };
         if let Some(Err(why)) = &result {
-            log(&format!(
-                "{}: warning: cannot save the diverged writes: {why}",
-                self.shard
-            ));
+            tracing::warn!("{}: cannot save the diverged writes: {why}", self.shard);
             // One failure may be a closed connection, which needs no alert.
             if self.retry.is_some() {
                 self.tails.note_failure(&shard, tail.range, why);

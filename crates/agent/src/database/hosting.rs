@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, WINNER_LABEL, setting};
-use crate::log::{log, with_cause};
+use crate::connection::with_cause;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const GROUP_INTERVAL: Duration = Duration::from_secs(1);
@@ -89,12 +89,9 @@ async fn close_abandoned(client: &Client, session: SessionKey) {
 }
 
 /// Logs each new reason once.
-fn warn(set: &GroupName, error: &Error, last: &mut Option<ErrorKind>) {
+fn warn_once(set: &GroupName, error: &Error, last: &mut Option<ErrorKind>) {
     if last.replace(error.kind().clone()).as_ref() != Some(error.kind()) {
-        log(&format!(
-            "{set}: warning: {}; trying again",
-            with_cause(error)
-        ));
+        tracing::warn!("{set}: {}; trying again", with_cause(error));
     }
 }
 
@@ -120,7 +117,7 @@ async fn host(
             .inspect_err(note_denial)
         {
             Ok(both) => break both,
-            Err(error) => warn(set, &error, &mut warned),
+            Err(error) => warn_once(set, &error, &mut warned),
         }
         sleep(RETRY_INTERVAL).await;
     };
@@ -134,7 +131,7 @@ async fn host(
     let report = async {
         while let Err(error) = session.host_replicas(set, Vec::new()).await {
             note_denial(&error);
-            warn(set, &error, &mut warned);
+            warn_once(set, &error, &mut warned);
             sleep(GROUP_INTERVAL).await;
         }
         let mut reports = Vec::new();
@@ -145,9 +142,9 @@ async fn host(
                     Ok(refused) => {
                         break refused
                             .iter()
-                            .for_each(|(_, why)| log(&format!("{set}: warning: {why}")));
+                            .for_each(|(_, why)| tracing::warn!("{set}: {why}"));
                     }
-                    Err(error) => warn(set, &error, &mut warned),
+                    Err(error) => warn_once(set, &error, &mut warned),
                 }
                 sleep(RETRY_INTERVAL).await;
             }
@@ -209,7 +206,7 @@ pub(super) async fn read_group(
                 Some(GroupAnswer::Missing)
             }
             Err(error) => {
-                warn(&shard, &error, &mut warned);
+                warn_once(&shard, &error, &mut warned);
                 match error.api_kind() {
                     Some(ApiErrorKind::PermissionDenied) => Some(GroupAnswer::Denied),
                     // As in etcd, a refused login is an invalid argument.

@@ -9,7 +9,6 @@ use quorate_failover::{Question, Status};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::log::log;
 use crate::resp::{Connection, Login, split_address, text_of};
 
 /// Connects to the port at a URL that an agent has published.
@@ -101,10 +100,12 @@ impl Peer {
                     let _ = answers.send(answer);
                 }
                 Err(error) if !std::mem::replace(&mut is_failing, true) => {
-                    log(&format!(
-                        "{}: warning: cannot ask {} at {}: {error}",
-                        self.set, self.node, self.url
-                    ));
+                    tracing::warn!(
+                        "{}: cannot ask {} at {}: {error}",
+                        self.set,
+                        self.node,
+                        self.url
+                    );
                 }
                 Err(_) => {}
             }

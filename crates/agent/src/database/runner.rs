@@ -28,7 +28,6 @@ use super::redis::{checkup, process};
 use super::state_file::StateFile;
 use super::{Handle, Published, shard_of};
 use crate::config::Config;
-use crate::log::log;
 use crate::resp::Login;
 use crate::serve::AgentError;
 use crate::session::{file_name, state_directories};
@@ -276,7 +275,7 @@ impl Runner {
             }
             Some(event) = async { Some(hosting?.events.recv().await) } => {
                 if event.is_none() {
-                    log(&format!("{}: the session was lost", self.handle.set));
+                    tracing::warn!("{}: the session was lost", self.handle.set);
                 }
                 self.servers.input_of(event)
             }
@@ -407,7 +406,7 @@ impl Runner {
         self.add_warning(&mut next.view.own);
         let state = describe(&next.view.own);
         if describe(&self.published.send_replace(next).view.own) != state {
-            log(&format!("{}: {state}", self.handle.set));
+            tracing::info!("{}: {state}", self.handle.set);
         }
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::database::{Handle, Published};
 use crate::health::run_command;
-use crate::log::log;
 use crate::resp::split_address;
 
 /// Sentinel's limits.
@@ -22,7 +21,7 @@ pub(super) async fn run_forever(mut database: Handle, command: Vec<String>, path
             announce(&mut database, &command, old, &new).await;
         }
         if let Err(error) = std::fs::write(&path, &new) {
-            log(&format!("warning: write `{}`: {error}", path.display()));
+            tracing::warn!("write `{}`: {error}", path.display());
         }
         known = Some(new);
     }
@@ -52,10 +51,7 @@ async fn announce(database: &mut Handle, command: &[String], old: &str, new: &st
         let Err(why) = run_command(&words, &[], TIMEOUT).await else {
             return;
         };
-        log(&format!(
-            "{}: warning: `on_switch` fails: {why}",
-            database.set
-        ));
+        tracing::warn!("{}: `on_switch` fails: {why}", database.set);
         let changed = next_primary(database, Some(new));
         if (tokio::time::timeout(FIRST_PAUSE * (1 << tried), changed).await).is_ok() {
             return;

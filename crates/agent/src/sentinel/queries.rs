@@ -134,7 +134,7 @@ async fn fail_over(port: &Port, database: &Handle) -> Result<Reply, Reply> {
     let ordered = port
         .client
         .transfer_group(&database.shard, None, TransferMode::Handover);
-    let refusal = |error| Reply::error(format!("ERR {}", crate::log::with_cause(&error)));
+    let refusal = |error| Reply::error(format!("ERR {}", crate::connection::with_cause(&error)));
     ordered.await.map(|_| Reply::ok()).map_err(refusal)
 }
 

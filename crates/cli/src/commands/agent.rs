@@ -15,7 +15,44 @@ use crate::context::Context;
 use crate::exit::Failure;
 use crate::flags::duration;
 use crate::input;
+use crate::logging::{self, Filter, Log};
+use crate::output::{self, Format};
 use crate::signals::StopSignals;
+
+/// The agent reports trouble with its sessions itself, but not with tails or certificates.
+const LOG_FILTER: &str = "quorate_client::divergence=warn,quorate_client::client=warn";
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct LogArgs {
+    /// Log filter, such as `warn` or `quorate_client=debug`.
+    #[arg(long, value_name = "FILTER")]
+    log_filter: Option<String>,
+    /// Write each line of the log as a JSON object.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    log_json: Option<bool>,
+}
+
+impl LogArgs {
+    /// Without a filter, it logs the agent's own lines, and what `others` selects.
+    pub(crate) fn start(&self, others: &str) -> anyhow::Result<Log> {
+        let filter = match &self.log_filter {
+            Some(text) => Filter::parse(text).map_err(Failure::usage)?,
+            None => Filter {
+                directives: format!("{others},quorate_agent=info,quorate::commands=info"),
+                slips: Vec::new(),
+            },
+        };
+        let format = match self.log_json {
+            Some(true) => Format::Json,
+            _ => Format::Table,
+        };
+        let log = logging::start(&filter.directives, format)?;
+        for slip in filter.slips {
+            tracing::warn!("{slip}");
+        }
+        Ok(log)
+    }
+}
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AgentArgs {
@@ -28,6 +65,8 @@ pub(crate) struct AgentArgs {
     /// Check the file and that its programs exist, and exit.
     #[arg(long)]
     check_config: bool,
+    #[command(flatten)]
+    log: LogArgs,
 }
 
 impl AgentArgs {
@@ -36,13 +75,13 @@ impl AgentArgs {
         if self.check_config {
             let path = self.config.display();
             input::refuse_slips(config.slips().map(|slip| format!("`{path}`: {slip}")))?;
-            warn_about(context, &self.config, &config);
+            for warning in config.warnings(context.endpoints()) {
+                output::note(format!("warning: `{path}`: {warning}"));
+            }
             check_programs(&self.config, &config)?;
             return context.say(&format!("`{path}` is valid, for node {}", config.node));
         }
-        // The agent reports trouble with its sessions itself, but not with tails or certificates.
-        let filter = "quorate_client::divergence=warn,quorate_client::client=warn";
-        let _log = crate::logging::start(filter, Default::default())?;
+        let _log = self.log.start(LOG_FILTER)?;
         let read = || read_config(&self.config);
         serve(context, config, self.ttl, &self.config, read).await
     }
@@ -73,13 +112,10 @@ pub(crate) async fn serve(
         loop {
             tokio::select! {
                 stopped = stops.next() => return code = stopped,
-                _ = hangups.recv() => {
-                    let news = match reload() {
-                        Ok(()) => format!("reloaded `{}`", path.display()),
-                        Err(error) => format!("warning: the old configuration stays: {error:#}"),
-                    };
-                    quorate_agent::log(&news);
-                }
+                _ = hangups.recv() => match reload() {
+                    Ok(()) => tracing::info!("reloaded `{}`", path.display()),
+                    Err(error) => tracing::warn!("the old configuration stays: {error:#}"),
+                },
             }
         }
     };
@@ -92,7 +128,7 @@ pub(crate) async fn serve(
 
 fn warn_about(context: &Context, path: &Path, config: &Config) {
     for warning in config.slips().chain(config.warnings(context.endpoints())) {
-        crate::output::note(format!("warning: `{}`: {warning}", path.display()));
+        tracing::warn!("`{}`: {warning}", path.display());
     }
 }
 

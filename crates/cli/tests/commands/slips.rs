@@ -99,10 +99,13 @@ fn services_start_in_spite_of_a_slip_and_warn_of_it() {
     with_file(&CHECK_AGENT, text).fails(2, "line 3: `state_dir` has no effect below [labels]");
     fs::write(path("agent.toml"), text).unwrap();
     let mut agent = cluster.quorate(&["agent", "--config"]);
-    agent.arg(path("agent.toml"));
+    agent.arg(path("agent.toml")).arg("--log-json");
     let _agent = Process::spawn(agent.stderr(fs::File::create(path("agent.log")).unwrap()));
     await_log("agent.log", "line 3: `state_dir` has no effect");
-    await_log("agent.log", "working on node a");
+    await_log(
+        "agent.log",
+        r#""level":"INFO","message":"working on node a""#,
+    );
 }
 
 #[test]

@@ -167,6 +167,30 @@ fn a_holder_does_not_wait_for_the_reader_of_its_notes() {
 }
 
 #[test]
+fn an_agent_starts_reloads_and_stops_while_its_log_is_not_read() {
+    let (cluster, (_reader, writer)) = (Cluster::single(), full_pipe());
+    let file = cluster.directory().join("agent.toml");
+    // The label is a slip, so each reading of the file logs a warning.
+    let configure = |command: &str| {
+        let text = format!("node = 'a'\nlabels.state_dir = 'x'\ncommands.{command}.run = ['true']");
+        std::fs::write(&file, text).unwrap();
+    };
+    let await_offer = |command: &str| {
+        let has_it = || cluster.run(&["op", "agents"]).out.contains(command);
+        eventually("the agent offers its command", || has_it().then_some(()));
+    };
+    configure("first");
+    let mut agent = cluster.quorate(&["agent", "--config"]);
+    let mut agent = Process::spawn(agent.arg(&file).stderr(writer));
+    await_offer("first");
+    configure("second");
+    agent.signal(Signal::HUP);
+    await_offer("second");
+    agent.signal(Signal::TERM);
+    assert_eq!(agent.wait(), 128 + 15);
+}
+
+#[test]
 fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
     let mut cluster = Cluster::prepare();
     let (reader, writer) = full_pipe();

@@ -14,7 +14,6 @@ use crate::database::Published;
 use crate::database::config::ExecConfig;
 use crate::database::divergence::Primary;
 use crate::health::run_command;
-use crate::log::log;
 
 /// Runs a command on a file of input, and returns the JSON values in its file of output.
 async fn run<T: DeserializeOwned + 'static>(
@@ -40,7 +39,7 @@ async fn run<T: DeserializeOwned + 'static>(
     ];
     if let Err(why) = run_command(words, &variables, config.timeout()).await {
         // Its output may have data, which the servers must not get.
-        log(&format!("{node}: warning: `{name}` fails: {why}"));
+        tracing::warn!("{node}: `{name}` fails: {why}");
         return Err(io::Error::other(format!(
             "`exec.{name}` fails; the agent's log says why"
         )));

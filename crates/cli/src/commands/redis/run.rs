@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::Either;
-use quorate_agent::log;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -19,7 +18,6 @@ use crate::commands::agent;
 use crate::context::Context;
 use crate::exit::Failure;
 use crate::host::{DEFAULT_FILE, HostsFile, StateDir, is_local};
-use crate::output::Format;
 use crate::signals::StopSignals;
 
 /// The agent's own lines tell what happens to the sets.
@@ -35,6 +33,8 @@ pub(super) struct RunArgs {
     /// Which of the file's hosts this is; by default the one with an address of this machine.
     #[arg(long)]
     host: Option<String>,
+    #[command(flatten)]
+    log: agent::LogArgs,
 }
 
 /// Logs a reason for waiting, unless it is the same as the last.
@@ -44,7 +44,7 @@ struct Warnings(String);
 impl Warnings {
     fn log(&mut self, line: String) {
         if self.0 != line {
-            log(&line);
+            tracing::warn!("{line}");
             self.0 = line;
         }
     }
@@ -86,9 +86,7 @@ impl RunArgs {
         let mode = std::fs::metadata(&self.config).map(|file| file.permissions().mode());
         if mode.is_ok_and(|mode| mode & 0o007 != 0) {
             let path = self.config.display();
-            log(&format!(
-                "warning: all users can read the key in `{path}`; run `chmod 600` on it"
-            ));
+            tracing::warn!("all users can read the key in `{path}`; run `chmod 600` on it");
         }
     }
 
@@ -125,11 +123,11 @@ impl RunArgs {
         let _lock = directory.lock()?;
         let profile = directory.install(&file, &host)?;
         let context = context.on_host(&profile)?;
-        let _log = crate::logging::start(LOG_FILTER, Format::Table)?;
+        let _log = self.log.start(LOG_FILTER)?;
         self.warn_unless_private();
         let slips = file.slips.iter().map(ToString::to_string);
         for slip in slips.chain(file.check_reach().err()) {
-            log(&format!("warning: `{}`: {slip}", self.config.display()));
+            tracing::warn!("`{}`: {slip}", self.config.display());
         }
         crate::commands::server::tune_process();
         let mut server = EmbeddedServer::prepare(&context, &file, &profile).await?;
@@ -145,7 +143,7 @@ impl RunArgs {
             }
             false => Either::Right(self.start_agent(&context, &host)?),
         };
-        log(&format!("running as host {host}"));
+        tracing::info!("running as host {host}");
         let stopped = tokio::select! {
             stopped = agent => stopped.context("the agent has panicked"),
             never = server.keep_running() => match never {},

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use futures_util::future::{join_all, try_join_all};
-use quorate_agent::log;
 use quorate_agent::resp::{Connection, text_of};
 use quorate_client::{ApiErrorKind, Client};
 use tokio::time::{sleep, timeout};
@@ -75,10 +74,7 @@ async fn create(client: &Client, set: &Set, file: &HostsFile) -> anyhow::Result<
     })?;
     let spec = new_spec(&set.node(&primary.host)?, count, 1)?;
     match client.create_shards(&set.name, 1, spec).await {
-        Ok(_) => log(&format!(
-            "{name}: created the set with the data of {}",
-            primary.host
-        )),
+        Ok(_) => tracing::info!("{name}: created the set with the data of {}", primary.host),
         // Another host was faster.
         Err(_) if client.get_group(&set.shard).await.is_ok() => {}
         Err(error) => return Err(error.into()),

@@ -6,7 +6,6 @@ use std::io;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use quorate_agent::log;
 use quorate_client::Client;
 use quorate_client::api::{LearnerStanding, MemberChange, NewMember, ServerStatus};
 use quorate_server::config::InitialMember;
@@ -82,7 +81,7 @@ impl EmbeddedServer {
                 let hint = crate::hint::of(&error).map(|hint| format!(" ({hint})"));
                 let hint = hint.unwrap_or_default();
                 warnings.log(format!(
-                    "warning: this host's server does not run: {error:#}{hint}; trying again"
+                    "this host's server does not run: {error:#}{hint}; trying again"
                 ));
             }
             self.running = None;
@@ -160,7 +159,9 @@ impl EmbeddedServer {
     /// Joins under a new id: a member that has forgotten its votes must never vote again.
     async fn join(&self, status: &ServerStatus) -> anyhow::Result<Joined> {
         let name = &self.member.name;
-        log("the other hosts run a cluster, and this one has none of its data: joining it");
+        tracing::info!(
+            "the other hosts run a cluster, and this one has none of its data: joining it"
+        );
         if let Some(old) = status.members.iter().find(|member| member.name == *name) {
             let removal = MemberChange::Remove { id: old.id };
             self.others.change_members(removal, false).await?;
