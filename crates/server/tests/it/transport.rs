@@ -139,3 +139,46 @@ async fn compressed_requests_are_served_up_to_the_usual_size() {
         assert_eq!(kv.put(request).await.is_ok(), fits);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_health_service_answers_and_an_unknown_method_is_unimplemented() {
+    use tonic_health::pb::health_check_response::ServingStatus;
+    use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
+
+    let cluster = Cluster::start(1).await;
+    let channel = cluster.client(0).await.channel();
+    let mut health = HealthClient::new(channel.clone());
+    let answer = health.check(HealthCheckRequest::default()).await.unwrap();
+    assert_eq!(answer.get_ref().status(), ServingStatus::Serving);
+
+    let mut grpc = tonic::client::Grpc::new(channel);
+    grpc.ready().await.unwrap();
+    let request = tonic::Request::new(Box::new(()) as quorate_wire::AnyMessage);
+    let path = "/etcdserverpb.KV/Unknown".parse().unwrap();
+    let answer = grpc.unary(request, path, quorate_wire::Erased).await;
+    assert_eq!(answer.unwrap_err().code(), tonic::Code::Unimplemented);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_with_an_older_format_is_told_to_upgrade() {
+    let cluster = Cluster::start(1).await;
+    let (server, level) = (cluster.server(0), quorate_coord::FEATURE_LEVEL_MIN);
+    let status = cluster.client(0).await.status(PATIENCE).await.unwrap();
+    let handshake = quorate_codec::encode_handshake(&quorate_codec::Handshake {
+        cluster: status.cluster,
+        epoch: status.cluster_epoch,
+        from: quorate_types::ReplicaId(9),
+        to: server.id(),
+        disk_id: 1,
+        format: 4,
+        features: (level, level),
+    });
+    let length = u32::try_from(1 + handshake.len()).unwrap().to_be_bytes();
+    let hello = [b"QUORATE\x01".as_slice(), &length, &[0], &handshake].concat();
+    let mut peer = TcpStream::connect(server.peer_address()).await.unwrap();
+    peer.write_all(&hello).await.unwrap();
+    let mut answer = Vec::new();
+    peer.read_to_end(&mut answer).await.unwrap();
+    let answer = String::from_utf8_lossy(&answer);
+    assert!(answer.contains("upgrade it to 0.4.0 first"), "{answer}");
+}
