@@ -260,8 +260,8 @@ impl NativeApi {
                 .propose(caller, key, mutation.contract, command)
                 .await?;
             let reply = outcome.map_err(|rejection| refusal::of_rejection(&rejection))?;
-            // Wait briefly for this server to apply the change, so that the caller reads its own write.
-            // The change stands even if this server lags.
+            // Wait briefly for this server to apply the change, so that the caller reads its own
+            // write. The change stands even if this server lags.
             let reached = self.replica.publisher.reached(index, Revision::ZERO);
             let _ = tokio::time::timeout(Duration::from_secs(1), reached).await;
             Ok(reply)

@@ -122,7 +122,7 @@ pub struct ServerConfig {
     pub peer_tls: Option<TlsFiles>,
     /// Allows plaintext on addresses that other machines can reach.
     pub insecure: bool,
-    /// Bounds of the backbone's timing, which adapts to what the leader measures
+    /// Bounds of the servers' timing, which adapts to what the leader measures
     /// (docs/internals/timing.md).
     pub timing: TimingBounds,
     /// When snapshots are saved.
@@ -521,8 +521,8 @@ fn is_loopback(ip: IpAddr) -> bool {
 }
 
 impl ServerConfig {
-    /// The smallest TTL with which a holder should survive a change of the backbone's leader. When the
-    /// leader is lost, the holder's last answer may be a third of a TTL old. The next one comes after
+    /// The smallest TTL with which a node should survive a change of the leading server. When that
+    /// server is lost, the node's last answer may be a third of a TTL old. The next one comes after
     /// an election timeout and an election, with the timing of servers that are near each other.
     pub(crate) fn ttl_ms_min_safe(&self) -> u64 {
         let election = self.timing.heartbeat_min * 4;

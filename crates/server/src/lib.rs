@@ -1,4 +1,4 @@
-//! A server of the backbone: threads, timers, peer transport, gRPC and metrics around the replica.
+//! A server: threads, timers, peer transport, gRPC and metrics around the replica.
 //! Several can run in one process.
 //!
 //! The rules of the protocol and of the state machine are not here, but in the cores, which the

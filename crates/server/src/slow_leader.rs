@@ -1,4 +1,4 @@
-//! Moves the backbone's leadership away from a server that is persistently slower than another
+//! Moves the cluster's leadership away from a server that is persistently slower than another
 //! (docs/internals/timing.md#a-slow-leader).
 //!
 //! A leader cannot tell its own delay from its followers' by round trips. So it puts its own into

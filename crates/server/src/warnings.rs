@@ -104,7 +104,8 @@ impl ServerWarnings {
         warnings.into_iter().flatten().collect()
     }
 
-    /// Like [`of_server`](Self::of_server), with the problems that `quorate status` takes from the status itself.
+    /// Like [`of_server`](Self::of_server), with the problems that `quorate status` takes from the
+    /// status itself.
     pub(crate) fn for_console(&self, status: &Status) -> Vec<Warning> {
         let mut warnings = self.of_server(status);
         for port in self.certificates.all() {

@@ -110,7 +110,7 @@ impl NativeApi {
         Err(ApiError::new(ApiErrorKind::Behind, message).retry_after_ms(200))
     }
 
-    /// How long a session lives if no keep-alive arrives, by the backbone's leader.
+    /// How long a session lives if no keep-alive arrives, by the leading server.
     async fn lease_left(
         &self,
         session: SessionKey,

@@ -98,8 +98,8 @@ async fn leader(
     (StatusCode::OK, headers, Json(state)).into_response()
 }
 
-/// Refuses if this server cannot know who leads. Without a leader of the backbone, a holder may go
-/// on for its TTL, so proxies keep it for that long.
+/// Refuses if this server cannot know who leads. While the servers have no leader, a group's leader
+/// may go on for its TTL, so proxies keep it for that long.
 async fn check_current(api: &NativeApi, name: &GroupName) -> Result<(), ApiError> {
     witness::refusal(&api.replica).map_or(Ok(()), Err)?;
     api.replica.contact.caught_up().await?;

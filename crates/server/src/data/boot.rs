@@ -231,17 +231,17 @@ fn unneeded_through(own: ReplicaId, snapshots: &SnapshotStore<OsDisk>) -> LogInd
     LogIndex(of_witness().map_or(0, |saved| saved.0.saturating_sub(1)))
 }
 
-/// Loads the newest snapshot. Before the first one, this is the founding configuration and an empty
+/// Loads the newest snapshot. Before the first one, this is the initial configuration and an empty
 /// state.
 pub(crate) fn load_snapshot(
-    founding: Configuration,
+    initial: Configuration,
     snapshots: &SnapshotStore<OsDisk>,
     recovered: &Recovered,
 ) -> Result<(SnapshotMeta, State), BootError> {
     let newest = snapshots.decode_covering(recovered.purged.0, quorate_codec::read_snapshot)?;
     let Some((stored, decoded)) = newest else {
         // Nothing was ever purged: the log starts with the cluster, and the cluster id guarantees
-        // that this is the founding configuration.
+        // that this is the initial configuration.
         assert_eq!(
             recovered.purged.0,
             LogIndex::ZERO,
@@ -249,7 +249,7 @@ pub(crate) fn load_snapshot(
         );
         let meta = SnapshotMeta {
             last: LogPosition::default(),
-            configuration: founding,
+            configuration: initial,
         };
         return Ok((meta, State::new()));
     };

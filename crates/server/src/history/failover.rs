@@ -24,7 +24,7 @@ pub(super) struct Failover {
     pub(super) loss: Loss,
     /// When the oldest of the tenures became active.
     pub(super) led_since_ms: u64,
-    /// The groups that the record names.
+    /// The groups that the audit log names.
     pub(super) tenures: Vec<(GroupName, FencingToken)>,
     /// The number of its gaps.
     pub(super) open: u64,

@@ -52,8 +52,8 @@ pub(crate) fn led_again_at(group: &Group, token: FencingToken) -> Option<Cluster
     later.filter_map(|(_, activated_at)| activated_at).min()
 }
 
-/// The groups whose last contender has reported its crash, and released them. Only the record tells
-/// them from groups that were left on purpose.
+/// The groups whose last contender has reported its crash, and released them. Only the audit log
+/// tells them from groups that were left on purpose.
 pub(crate) fn left_by_a_crash(state: &State) -> impl Iterator<Item = &Group> {
     let crashes = (state.record().outages().iter())
         .filter(|it| it.cause == OutageCause::NodeCrashed && it.ending != Some(Cause::Expired));

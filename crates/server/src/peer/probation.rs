@@ -1,7 +1,7 @@
 //! Keeps a server with an empty disk silent until it has asked each peer whether it had another
-//! disk before. Otherwise a majority that lost its disks would found a second, empty cluster beside
-//! the members that still have the data.
-//! A peer that is down may be such a member, so [`FoundWith::All`] waits for it.
+//! disk before. Otherwise a majority that lost its disks would bootstrap a second, empty cluster
+//! beside the members that still have the data. A peer that is down may be such a member, so
+//! [`FoundWith::All`] waits for it.
 
 use std::collections::BTreeSet;
 
@@ -27,22 +27,19 @@ impl Answers {
 #[derive(Debug)]
 pub(crate) struct Probation {
     answers: watch::Sender<Answers>,
-    /// `None` if this server would join the cluster, not found it.
-    founds_with: Option<FoundWith>,
+    /// `None` if this server would join the cluster, not bootstrap it.
+    bootstrap: Option<FoundWith>,
 }
 
 impl Probation {
     /// Lasts until these peers were asked.
-    pub(crate) fn new(awaited: BTreeSet<ReplicaId>, founds_with: Option<FoundWith>) -> Self {
+    pub(crate) fn new(awaited: BTreeSet<ReplicaId>, bootstrap: Option<FoundWith>) -> Self {
         let had_other_disk = false;
         let answers = watch::Sender::new(Answers {
             awaited,
             had_other_disk,
         });
-        Self {
-            answers,
-            founds_with,
-        }
+        Self { answers, bootstrap }
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -52,16 +49,16 @@ impl Probation {
     /// A peer has neither accepted this server's disk nor refused it. `shows_survivor`: its answer
     /// shows that the cluster exists.
     pub(super) fn note_undecided(&self, peer: ReplicaId, shows_survivor: bool) {
-        let must_wait = (self.founds_with).is_some_and(|it| it == FoundWith::All || shows_survivor);
+        let must_wait = (self.bootstrap).is_some_and(|it| it == FoundWith::All || shows_survivor);
         if !must_wait {
             self.note(peer, false);
         }
     }
 
-    /// What keeps this server from founding the cluster with all members, if anything.
+    /// What keeps this server from bootstrapping the cluster with all members, if anything.
     pub(crate) fn describe(&self) -> Option<String> {
         let answers = self.answers.borrow();
-        if self.founds_with != Some(FoundWith::All) || answers.allow_sending() {
+        if self.bootstrap != Some(FoundWith::All) || answers.allow_sending() {
             return None;
         }
         if answers.had_other_disk {

@@ -1,4 +1,5 @@
-//! A client's socket, which moves bulk data in turns with the [pacer](crate::http::pacer)'s other work.
+//! A client's socket, which moves bulk data in turns with the [pacer](crate::http::pacer)'s other
+//! work.
 
 use std::io;
 use std::pin::Pin;

@@ -47,7 +47,7 @@ use crate::replica::{Calls, ReplicaHandle};
 use crate::stop::Stop;
 use crate::threads::scrub::Scrubber;
 use crate::threads::snapshot::SnapshotWorker;
-use crate::threads::step::{Reach, RoleView, StepThread};
+use crate::threads::step::{Handles, RoleView, StepThread};
 use crate::threads::watchdog::{self, Watched};
 use crate::threads::{apply, audit, planner, scrub, snapshot, writer};
 use crate::tls::Ports;
@@ -225,7 +225,7 @@ fn assemble(
     );
     let (known, probation) = first_members(config, &replica, term);
     let (members, membership) = watch::channel(Arc::new(known));
-    let reach = Reach {
+    let handles = Handles {
         traces: Arc::clone(&shared.traces),
         writer: workers.writer,
         snapshots: workers.snapshots,
@@ -245,7 +245,7 @@ fn assemble(
     let step_runtime = Builder::new_current_thread().enable_all().build()?;
     let transport = step_runtime.handle().clone();
     let (keep_peering, end_peering) = oneshot::channel();
-    let step = StepThread::new(replica, Arc::clone(&shared.inbox), reach);
+    let step = StepThread::new(replica, Arc::clone(&shared.inbox), handles);
     let mut threads = vec![step.spawn(step_runtime, end_peering)?];
     threads.extend(workers.threads);
 
@@ -569,8 +569,8 @@ fn first_members(config: &ServerConfig, replica: &Replica, term: Term) -> (Known
     let known = Known::new(Arc::clone(replica.configuration()), members);
     let ids = known.addresses().into_keys();
     let others = ids.filter(|id| term == Term::ZERO && *id != config.own_id());
-    let founds_with = joined.is_none().then_some(config.found_with);
-    let probation = Probation::new(others.collect(), founds_with);
+    let bootstrap = joined.is_none().then_some(config.found_with);
+    let probation = Probation::new(others.collect(), bootstrap);
     if let Some(waits) = probation.describe() {
         tracing::info!("this server waits: {waits}");
     }

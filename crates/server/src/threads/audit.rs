@@ -1,5 +1,5 @@
-//! The thread that writes the record's items to files, after they were applied. Commits never wait
-//! for it; only saving a snapshot does, so that a restart makes every missing item again.
+//! The thread that writes the audit log's items to files, after they were applied. Commits never
+//! wait for it; only saving a snapshot does, so that a restart makes every missing item again.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};

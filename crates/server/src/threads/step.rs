@@ -64,7 +64,7 @@ pub struct RoleView {
 pub(crate) struct StepThread {
     replica: Replica,
     inbox: Arc<Inbox>,
-    hands: Hands,
+    outputs: OutputSink,
     calls_taken: u64,
     /// Number of late steps, and whether the disk was stalled, as last logged.
     told: (u64, bool),
@@ -74,10 +74,10 @@ pub(crate) struct StepThread {
 }
 
 impl StepThread {
-    pub(crate) fn new(replica: Replica, inbox: Arc<Inbox>, reach: Reach) -> Self {
-        let hands = Hands {
+    pub(crate) fn new(replica: Replica, inbox: Arc<Inbox>, handles: Handles) -> Self {
+        let outputs = OutputSink {
             own: replica.id(),
-            reach,
+            handles,
             held: VecDeque::new(),
             heartbeat_links: Vec::new(),
             responders: HashMap::default(),
@@ -86,7 +86,7 @@ impl StepThread {
         Self {
             replica,
             inbox,
-            hands,
+            outputs,
             calls_taken: 0,
             told: (0, false),
             alarm: Alarm::default(),
@@ -104,7 +104,7 @@ impl StepThread {
         std::thread::Builder::new()
             .name("quorate-step".to_owned())
             .spawn(move || {
-                let _guard = self.hands.reach.stop.guard("step");
+                let _guard = self.outputs.handles.stop.guard("step");
                 let inbox = Arc::clone(&self.inbox);
                 peering.block_on(async {
                     if let Err(ended) = tokio::spawn(self.run()).await {
@@ -118,8 +118,8 @@ impl StepThread {
     }
 
     async fn run(mut self) {
-        let metrics = Arc::clone(&self.hands.reach.metrics);
-        let watched = Arc::clone(&self.hands.reach.watched);
+        let metrics = Arc::clone(&self.outputs.handles.metrics);
+        let watched = Arc::clone(&self.outputs.handles.watched);
         watched.run_queue.get_or_init(RunQueue::of_this_thread);
         let mut out = Vec::new();
         if self
@@ -136,7 +136,7 @@ impl StepThread {
                 self.replica.deadline().since(clock::now())
             };
             let left = gather_until.saturating_duration_since(Instant::now());
-            if self.hands.responders.len() >= BUSY_CALLS && !left.is_zero() {
+            if self.outputs.responders.len() >= BUSY_CALLS && !left.is_zero() {
                 self.inbox.arrived(wait.min(left), Commands::Gather).await;
             } else {
                 self.inbox.arrived(wait, Commands::Wake).await;
@@ -144,8 +144,8 @@ impl StepThread {
             let round = self.inbox.take(LOG_PER_ROUND);
             if round.closed
                 || self
-                    .hands
-                    .reach
+                    .outputs
+                    .handles
                     .stop
                     .reason()
                     .is_some_and(|reason| !reason.is_asked())
@@ -164,7 +164,7 @@ impl StepThread {
                 .set((round.log.len() + round.log_left) as f64);
             metrics.queue_calls.set(round.calls.len() as f64);
             let flow = self.round(round, &mut out);
-            for link in self.hands.heartbeat_links.drain(..) {
+            for link in self.outputs.heartbeat_links.drain(..) {
                 link.wake();
             }
             if flow.is_break() {
@@ -197,7 +197,7 @@ impl StepThread {
         }
         for Waiting { input, .. } in round.vital.into_iter().chain(round.log) {
             if let Input::Persisted { through } = input {
-                self.hands.release_held(through);
+                self.outputs.release_held(through);
             }
             self.step(input, out)?;
         }
@@ -279,7 +279,7 @@ impl StepThread {
     }
 
     fn number(&mut self, Call { request, responder }: Call) -> (CallId, Request) {
-        let metrics = &self.hands.reach.metrics;
+        let metrics = &self.outputs.handles.metrics;
         match request {
             Request::Propose(_) => metrics.proposals.increment(1),
             Request::KeepAlive { .. } => metrics.keep_alives.increment(1),
@@ -290,35 +290,39 @@ impl StepThread {
         }
         self.calls_taken += 1;
         let id = CallId(self.calls_taken);
-        self.hands.responders.insert(id, responder);
+        self.outputs.responders.insert(id, responder);
         (id, request)
     }
 
     fn step(&mut self, input: Input, out: &mut Vec<Output>) -> ControlFlow<()> {
-        let traced = self.hands.reach.traces.progress.begin();
+        let traced = self.outputs.handles.traces.progress.begin();
         let step = AssertUnwindSafe(|| self.replica.step(clock::now(), input, out));
         if let Err(panic) = catch_unwind(step) {
             let Some(entry) = self.replica.interrupted_entry() else {
                 resume_unwind(panic)
             };
             let reason = StopReason::ApplyPanicked(EntryLabel::of(&entry));
-            self.hands.reach.stop.leave(reason);
+            self.outputs.handles.stop.leave(reason);
             return ControlFlow::Break(());
         }
         if let Some(began) = traced {
-            self.hands.reach.traces.progress.note(began, &self.replica);
+            self.outputs
+                .handles
+                .traces
+                .progress
+                .note(began, &self.replica);
         }
         self.carry_out(out)
     }
 
     fn carry_out(&mut self, out: &mut Vec<Output>) -> ControlFlow<()> {
         out.drain(..)
-            .try_for_each(|output| self.hands.carry_out(output))
+            .try_for_each(|output| self.outputs.carry_out(output))
     }
 }
 
 /// The receivers of the outputs.
-pub(crate) struct Reach {
+pub(crate) struct Handles {
     pub(crate) writer: WriteSender,
     pub(crate) snapshots: JobSender,
     pub(crate) apply: WorkSender,
@@ -341,9 +345,9 @@ pub(crate) struct Reach {
 /// # Invariants
 /// - `held` is in the order of writes, none of which is known to be durable.
 /// - The replica knows each call in `responders` and will answer it.
-struct Hands {
+struct OutputSink {
     own: ReplicaId,
-    reach: Reach,
+    handles: Handles,
     held: VecDeque<(WriteSeq, ReplicaId, PeerMessage)>,
     /// The links with a heartbeat of this round. Links send in the order in which they are woken.
     heartbeat_links: Vec<Arc<Link>>,
@@ -351,7 +355,7 @@ struct Hands {
     leaderless_since: Option<Instant>,
 }
 
-impl Hands {
+impl OutputSink {
     /// Sends the messages that waited for writes that are now durable. Such messages are sent
     /// nowhere else (docs/internals/backbone.md#raft-driven-from-outside).
     fn release_held(&mut self, through: WriteSeq) {
@@ -361,31 +365,31 @@ impl Hands {
             .is_some_and(|(write, ..)| *write <= through)
         {
             let (_, to, message) = self.held.pop_front().expect("just seen");
-            self.reach.peers.send(to, message);
+            self.handles.peers.send(to, message);
         }
     }
 
     /// A commit is announced to all followers, but the one that waits for an answer goes first.
     fn send(&mut self, to: ReplicaId, message: PeerMessage) {
         if matches!(message, PeerMessage::Consensus(Message::Heartbeat { .. })) {
-            let link = self.reach.peers.queue(to, message);
+            let link = self.handles.peers.queue(to, message);
             self.heartbeat_links.extend(link);
         } else {
-            self.reach.peers.send(to, message);
+            self.handles.peers.send(to, message);
         }
     }
 
     /// Carries out one output. Breaks if the replica must stop.
     fn carry_out(&mut self, output: Output) -> ControlFlow<()> {
         match output {
-            Output::Persist(write) => return go_on(&self.reach.writer.send(write)),
+            Output::Persist(write) => return go_on(&self.handles.writer.send(write)),
             Output::Send { to, message } => self.send(to, message),
             Output::SendAfterPersist { write, to, message } => {
                 self.held.push_back((write, to, message));
             }
             Output::Answer { call, response } => self.answer(call, response),
-            Output::Apply(entry) => return go_on(&self.reach.apply.send(Work::Apply(entry))),
-            Output::Plan(request) => return go_on(&self.reach.planner.send(request)),
+            Output::Apply(entry) => return go_on(&self.handles.apply.send(Work::Apply(entry))),
+            Output::Plan(request) => return go_on(&self.handles.planner.send(request)),
             Output::Publish(published) => return self.publish(published),
             Output::SaveSnapshot { meta, state } => {
                 return self.snapshot_job(Job::Save { meta, state });
@@ -434,7 +438,7 @@ impl Hands {
             }
             Output::Free(entries) => return self.snapshot_job(Job::Free(entries)),
             Output::FreeOutcome(outcome) => {
-                return go_on(&self.reach.apply.send(Work::FreeOutcome(outcome)));
+                return go_on(&self.handles.apply.send(Work::FreeOutcome(outcome)));
             }
             Output::DigestState { index, state } => {
                 return self.snapshot_job(Job::Digest { index, state });
@@ -445,7 +449,7 @@ impl Hands {
             Output::Membership {
                 configuration,
                 committed,
-            } => self.reach.membership.send_modify(|known| {
+            } => self.handles.membership.send_modify(|known| {
                 if known.configuration.epoch != configuration.epoch {
                     tracing::info!(
                         version = configuration.epoch.0,
@@ -459,17 +463,17 @@ impl Hands {
             }),
             Output::Fatal(error) => {
                 let marked = match &error {
-                    FatalError::Removed { epoch } => self.reach.data_dir.mark_removed(*epoch),
+                    FatalError::Removed { epoch } => self.handles.data_dir.mark_removed(*epoch),
                     FatalError::StateDiffers { index, .. }
                     | FatalError::NoMajorityState { index, .. } => {
-                        self.reach.data_dir.mark_differs(*index)
+                        self.handles.data_dir.mark_differs(*index)
                     }
                     FatalError::RolledBack { .. } | FatalError::CommittedConflict { .. } => Ok(()),
                 };
                 if let Err(failed) = marked {
                     tracing::error!(%failed, "cannot mark the data directory as unusable: do not start this member again");
                 }
-                self.reach.stop.leave(StopReason::Replica(error));
+                self.handles.stop.leave(StopReason::Replica(error));
                 return ControlFlow::Break(());
             }
         }
@@ -477,11 +481,11 @@ impl Hands {
     }
 
     fn snapshot_job(&self, job: Job) -> ControlFlow<()> {
-        go_on(&self.reach.snapshots.send(job))
+        go_on(&self.handles.snapshots.send(job))
     }
 
     fn publish(&self, published: Published) -> ControlFlow<()> {
-        let metrics = &self.reach.metrics;
+        let metrics = &self.handles.metrics;
         metrics
             .applied_index
             .set(published.state.applied().0.0 as f64);
@@ -496,16 +500,16 @@ impl Hands {
                 _ => {}
             }
         }
-        self.reach.audit.published(&published);
-        self.reach.levels.reached(published.state.feature_level());
-        match self.reach.publisher.publish(published) {
-            Some(retired) => go_on(&self.reach.apply.send(Work::Free(retired))),
+        self.handles.audit.published(&published);
+        self.handles.levels.reached(published.state.feature_level());
+        match self.handles.publisher.publish(published) {
+            Some(retired) => go_on(&self.handles.apply.send(Work::Free(retired))),
             None => ControlFlow::Continue(()),
         }
     }
 
     fn answer(&mut self, call: CallId, response: Response) {
-        let metrics = &self.reach.metrics;
+        let metrics = &self.handles.metrics;
         match response {
             Response::Refused(Refusal::Overloaded { .. }) => {
                 metrics.refused_overloaded.increment(1);
@@ -524,8 +528,8 @@ impl Hands {
 
     fn role_changed(&mut self, now: RoleView) {
         let RoleView { role, term, leader } = now;
-        let metrics = &self.reach.metrics;
-        let before = self.reach.role.send_replace(now);
+        let metrics = &self.handles.metrics;
+        let before = self.handles.role.send_replace(now);
         metrics
             .has_leader
             .set(f64::from(u8::from(leader.is_some())));

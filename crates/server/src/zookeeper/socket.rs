@@ -318,7 +318,8 @@ impl Driver<'_> {
                     watches,
                     is_full,
                 };
-                // The lock may have taken long, and an old time would let the connection speak late.
+                // The lock may have taken long, and an old time would let the connection speak
+                // late.
                 let now = now.max(clock::now());
                 let advanced = self.connection.advance(now, &mut view, &mut self.output);
                 let session = self.connection.session();
