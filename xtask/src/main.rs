@@ -8,6 +8,7 @@ mod arrows;
 mod commands;
 mod crashtest;
 mod fuzz;
+mod levels;
 mod links;
 mod manifest;
 mod mutants;
@@ -149,6 +150,7 @@ fn check() -> anyhow::Result<()> {
         subsystems::problems(&root)?,
         manifest::problems(&root)?,
         sources::problems(&root)?,
+        levels::problems(&root)?,
         links::problems(&root)?,
         pages::problems(&root)?,
         mutants::problems(&root)?,
