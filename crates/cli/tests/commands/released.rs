@@ -212,45 +212,25 @@ async fn moves_an_operation_and_an_approval_of_level_2_finish() {
 
 #[test]
 fn gaps_that_began_at_level_2_are_named() {
-    let fixture = Fixture::new("8fac92f-busy", Some("ada"));
-    let server = fixture.serve();
-    // After an outage, level 2 dates its items by the old clock for up to a second.
-    let mut weight = 1;
-    eventually("items have the right date", || {
-        weight += 1;
-        let update = format!("group update jobs/2 --weight {weight}");
-        fixture.run(&update).ok();
-        let recent = fixture.run("audit all --since 1m").ok();
-        recent.contains("jobs/2").then_some(())
-    });
-    // Runs commands, and returns a time after them that no later item has.
-    let time_after = |commands: &[&str]| {
-        for words in commands {
-            fixture.run(words).ok();
-        }
-        let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
-        // The servers' estimate of the time may be some milliseconds off.
-        let time = now() + 100;
-        eventually("the time has passed", || (now() > time + 100).then_some(()));
-        let second = quorate_times::format_timestamp(time as u64).unwrap();
-        format!("{}.{:03}Z", second.replace(' ', "T"), time % 1_000)
-    };
-    let recorded = time_after(&["audit record-keys a/", "kv put a/1 x"]);
-    let unrecorded = time_after(&["audit record-keys a/ --off", "kv del a/1"]);
-    time_after(&["audit record-keys a/"]);
-    let said = fixture.run(&format!("audit key a/1 --at {recorded}")).ok();
-    assert!(said.contains("was put"), "{said}");
-    let query = format!("audit key a/1 --at {unrecorded}");
-    fixture.run(&query).fails(3, "may not have been recorded");
-    let off = time_after(&["audit off"]);
-    time_after(&["audit on"]);
-    drop(server);
-
+    let fixture = Fixture::new("level2-gaps", Some("ada"));
     let _server = fixture.serve();
-    let query = format!("audit group store/0000 --at {off}");
-    fixture.run(&query).fails(3, "it was off");
+    let at = |subject, moment| {
+        let time = fs::read_to_string(fixture.path(&format!("{moment}.txt"))).unwrap();
+        fixture.run(&format!("audit {subject} --at {}", time.trim()))
+    };
+    let said = at("key a/1", "recorded").ok();
+    assert!(said.contains("was put"), "{said}");
+    at("key a/1", "unrecorded").fails(3, "may not have been recorded");
+    at("group store/0000", "off").fails(3, "it was off");
+
     // An order that changes nothing lists no leaders, so it does not show that nobody led.
-    let later = time_after(&["audit on"]);
+    fixture.run("audit on").ok();
+    let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis();
+    // The servers' estimate of the time may be some milliseconds off.
+    let time = now() + 100;
+    eventually("the time has passed", || (now() > time + 100).then_some(()));
+    let second = quorate_times::format_timestamp(time as u64).unwrap();
+    let later = format!("{}.{:03}Z", second.replace(' ', "T"), time % 1_000);
     let query = format!("audit group store/0000 --at {later}");
     fixture.run(&query).fails(3, "does not cover");
 }

@@ -265,13 +265,10 @@ fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
 
 #[test]
 fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
-    let mut old = Cluster::of(1).started(&["--feature-level-max", "3"]);
-    eventually("level 3", || {
-        let status = old.run(&["status"]).out;
-        status.contains("feature level 3").then_some(())
-    });
-    let file = save(&old);
+    let mut old = Cluster::single();
     old.kill_server(0);
+    let file = old.directory().join("saved").display().to_string();
+    std::fs::write(&file, include_bytes!("../released/level3.snapshot")).unwrap();
     let (new, identity) = (old.moved(), ClusterIdentity(7));
     let given = format!("--cluster-identity={identity}");
     assert!(restore(&file, &new, &[&given]).ok().contains("epoch 1;"));
@@ -279,8 +276,8 @@ fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
     assert_eq!(identity_of(&new), identity);
     new.kill_server(0);
 
-    // The way back to the older release. The first restore counts, although it gave an identity.
-    let back = restore(&file, &new.moved(), &[&given, "--feature-level-max=3"]);
+    // The first restore counts, although it gave an identity.
+    let back = restore(&file, &new.moved(), &[]);
     assert!(back.err.contains("has no cluster identity"), "{back:?}");
     assert!(back.ok().contains("epoch 2;"));
 }
