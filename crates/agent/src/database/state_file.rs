@@ -76,13 +76,13 @@ mod tests {
         let at = json!({"token": 7, "offset": 50});
         for (complete_at, restarts, claim) in [
             (&Value::Null, 0, None),
-            (&at, 2, Some(u64::MAX)),
+            (&at, 2, Some("00000000000000ff")),
             (&at, 2, None),
             (&at, 0, None),
         ] {
             let mut file = serde_json::to_value(Stored::default()).unwrap();
             file["copy"] = json!({
-                "data": 9, "run": "r", "origin": null, "fork": null, "is_settled": true,
+                "data": "51ea14fc10ab87b2", "run": "r", "origin": null, "fork": null, "is_settled": true,
                 "followed": 7, "pin": null, "saved": null, "lacks_files": false,
                 "complete_at": complete_at, "restarts": restarts, "claim": claim,
             });
