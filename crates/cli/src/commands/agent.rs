@@ -27,7 +27,7 @@ pub(crate) struct LogArgs {
     /// Log filter, such as `warn` or `quorate_client=debug`.
     #[arg(long, value_name = "FILTER")]
     log_filter: Option<String>,
-    /// Write each line of the log as a JSON object.
+    /// Write the log as JSON, one object on each line.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     log_json: Option<bool>,
 }
