@@ -17,8 +17,7 @@ use quorate_keys::MemberKey;
 use quorate_replica::admission::Class;
 use quorate_replica::{Refusal, Request, Response};
 use quorate_types::{
-    Action, ClusterTime, ContractVersion, DriftBound, FeatureLevel, LogIndex, Principal, Revision,
-    SessionKey,
+    Action, ContractVersion, DriftBound, LogIndex, Principal, Revision, SessionKey,
 };
 use quorate_wire::api::{self, ApiError, ApiErrorKind, Done, Freshness, Moving, Mutation};
 
@@ -70,8 +69,6 @@ use crate::{access, witness};
 /// Approximate maximum of specs and configurations in one page of groups, well below the largest
 /// message.
 const PAGE_BYTES: usize = 2 * 1024 * 1024;
-/// How long a new cluster may take to raise its feature level.
-const FOUNDING_TIME: Duration = Duration::from_secs(2);
 /// How long a question for news waits: less than the SDK waits before it asks another server, too.
 const NEWS_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -180,7 +177,6 @@ impl NativeApi {
             if command.feature_level() > self.replica.version().state.feature_level() {
                 // The refusal would be final, and a server that has just started is behind its log.
                 self.replica.latest(&caller.context).await?;
-                self.await_first_level(command.feature_level()).await;
             }
             let proposal = self.proposal(caller, request, contract, command);
             match self.replica.calls.call(&caller.context, proposal).await {
@@ -199,21 +195,6 @@ impl NativeApi {
         let proposed = self.propose(caller, RequestKey::Unkeyed, api::CONTRACT, command);
         let (outcome, _) = proposed.await?;
         outcome.map_err(|rejection| refusal::of_rejection(&rejection))
-    }
-
-    /// A new cluster raises its feature level a moment after its first election.
-    async fn await_first_level(&self, needed: FeatureLevel) {
-        let mut changes = self.replica.publisher.changes();
-        let is_founding = |state: &State| {
-            state.feature_level() < needed
-                && needed <= self.sources.levels.range().1
-                && state.cluster_time() < ClusterTime(FOUNDING_TIME.as_millis() as u64)
-        };
-        let raised = async {
-            while is_founding(&self.replica.version().state) && changes.changed().await.is_ok() {}
-        };
-        // Otherwise the replica refuses the command.
-        let _ = tokio::time::timeout(FOUNDING_TIME, raised).await;
     }
 
     /// Waits until a leader is known. It gives up before the caller's timeout, so that the caller

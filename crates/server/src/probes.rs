@@ -9,7 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use quorate_coord::{AlarmKind, Group};
+use quorate_coord::{AlarmKind, FEATURE_LEVEL_MIN, Group};
 use quorate_types::{Cause, Phase};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -81,12 +81,17 @@ async fn checks(probes: &Probes) -> [(&'static str, Option<String>); 3] {
         .leader
         .is_none()
         .then(|| "no leader is known".to_owned());
+    let level = || probes.replica.version().state.feature_level();
     // A linearizable read proves that a leader can be reached and has applied an entry of its own
     // term, and that this server keeps up.
     let read = match witness::refusal(&probes.replica) {
         Some(refusal) => Some(refusal.to_string()),
         None => match timeout(READY_TIMEOUT, probes.replica.read_index(&CallContext::NONE)).await {
             Ok(Ok(_)) => None,
+            _ if leader.is_none() && level() < FEATURE_LEVEL_MIN => Some(format!(
+                "this server is at feature level {}, and serves from {FEATURE_LEVEL_MIN} on: see docs/guides/upgrading.md",
+                level()
+            )),
             Ok(Err(error)) => Some(error.to_string()),
             Err(_) => Some("no answer in time".to_owned()),
         },

@@ -34,7 +34,8 @@ pub(super) async fn check(
     policy: &Policy,
     value: &HeaderValue,
 ) -> Result<(), ApiError> {
-    if value == IDENTITY_UNKNOWN {
+    // A client of 0.4.0 sends `none` if it has met this cluster before it had an identity.
+    if value == IDENTITY_UNKNOWN || value == "none" {
         return Ok(());
     }
     let expected: ClusterIdentity = (value.to_str().unwrap_or_default().parse())
