@@ -44,7 +44,7 @@ pub(crate) fn configuration(joint: bool) -> Configuration {
 pub(crate) fn settings() -> Config {
     let timing = Timing {
         heartbeat_interval: Duration::from_millis(50),
-        detection_timeout: Duration::from_millis(500),
+        election_timeout: Duration::from_millis(500),
     };
     Config {
         id: ReplicaId(1),
@@ -221,7 +221,7 @@ fn pace(input: &mut Input<'_>) -> Pace {
         ..Estimate::default()
     };
     let voter = VoterPace {
-        detection_timeout: time(),
+        election_timeout: time(),
         estimate,
     };
     Pace {

@@ -278,7 +278,7 @@ fn measured(
             region: member.region.clone(),
             is_witness: member.witness,
             is_silent: disk.is_none(),
-            detection_timeout: Duration::from_micros(timeout.unwrap_or_default()),
+            election_timeout: Duration::from_micros(timeout.unwrap_or_default()),
             delay: Duration::from_micros(timing.gap_us) * rank,
             sync: disk.map_or_else(Takes::default, |of| takes(of.sync_us, of.sync_worst_us)),
         }

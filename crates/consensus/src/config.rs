@@ -31,7 +31,7 @@ pub struct Timing {
     /// How often a leader sends heartbeats.
     pub heartbeat_interval: Duration,
     /// How long a silent leader is believed alive. Also limits check-quorum and transfers.
-    pub detection_timeout: Duration,
+    pub election_timeout: Duration,
 }
 
 /// Limits for adapted timing.
@@ -54,8 +54,8 @@ impl TimingBounds {
         Self {
             heartbeat_min: timing.heartbeat_interval,
             heartbeat_max: timing.heartbeat_interval,
-            detection_min: timing.detection_timeout,
-            detection_max: timing.detection_timeout,
+            detection_min: timing.election_timeout,
+            detection_max: timing.election_timeout,
         }
     }
 
@@ -80,10 +80,10 @@ impl Timing {
             "a heartbeat interval of zero would never sleep"
         );
         assert!(
-            self.heartbeat_interval < self.detection_timeout,
+            self.heartbeat_interval < self.election_timeout,
             "heartbeats every {:?} cannot keep an election timeout of {:?} from expiring",
             self.heartbeat_interval,
-            self.detection_timeout
+            self.election_timeout
         );
     }
 }

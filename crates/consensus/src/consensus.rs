@@ -591,10 +591,10 @@ impl<C: Payload> Consensus<C> {
 
     /// How long this replica believes a silent leader alive.
     #[must_use]
-    pub fn detection_timeout(&self) -> Duration {
+    pub fn election_timeout(&self) -> Duration {
         self.timing
             .pace
-            .detection_timeout(self.config.id, self.config.timing)
+            .election_timeout(self.config.id, self.config.timing)
     }
 
     /// How far each peer's log has come; empty unless this replica leads.

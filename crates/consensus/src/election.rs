@@ -14,17 +14,17 @@ impl<C: Payload> Consensus<C> {
     /// same time. After two failed rounds (they may know different successions) a random part is
     /// added, which grows with each failure.
     pub(crate) fn restart_election_timeout(&mut self, from: Time) {
-        let detection_timeout = self.detection_timeout();
+        let election_timeout = self.election_timeout();
         let rank = self.timing.pace.delay_of(self.config.id);
         let jitter = match self.candidacy.rounds_failed {
             0 | 1 => Duration::ZERO,
             failed => {
-                let widest = detection_timeout * (1 << (failed - 2).min(3));
+                let widest = election_timeout * (1 << (failed - 2).min(3));
                 let nanos = u64::try_from(widest.as_nanos()).unwrap_or(u64::MAX).max(1);
                 Duration::from_nanos(self.rng.u64(0..nanos))
             }
         };
-        self.candidacy.deadline = from + detection_timeout + rank + jitter;
+        self.candidacy.deadline = from + election_timeout + rank + jitter;
     }
 
     /// Does what is due at a replica that does not lead.
@@ -372,7 +372,7 @@ impl<C: Payload> Consensus<C> {
         }
         self.leader = None;
         self.restart_election_timeout(now);
-        self.candidacy.deadline = self.candidacy.deadline - self.detection_timeout();
+        self.candidacy.deadline = self.candidacy.deadline - self.election_timeout();
         self.announce(out);
         self.grant_held_pre_votes(now, out);
     }
@@ -427,7 +427,7 @@ impl<C: Payload> Consensus<C> {
     /// shortest election timeout of all. Voters far from the leader stand later themselves, but
     /// believe those near it.
     pub(crate) fn patience(&self) -> Duration {
-        self.timing.pace.detection_timeout_min(self.config.timing)
+        self.timing.pace.election_timeout_min(self.config.timing)
     }
 
     fn has_won_votes(&self) -> bool {

@@ -345,7 +345,7 @@ mod tests {
             id: ReplicaId(id),
             timing: Timing {
                 heartbeat_interval: Duration::from_millis(20),
-                detection_timeout: Duration::from_millis(100),
+                election_timeout: Duration::from_millis(100),
             },
             timing_bounds: crate::TimingBounds {
                 heartbeat_min: Duration::from_millis(20),

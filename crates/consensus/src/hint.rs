@@ -49,7 +49,7 @@ impl<C: Payload> Consensus<C> {
             self.candidacy.hint.flaps = 0;
         }
         // After false hints, wait longer each time, at most as long as for plain silence.
-        let timeout = self.detection_timeout();
+        let timeout = self.election_timeout();
         let doubt = match self.candidacy.hint.flaps {
             0 => Duration::ZERO,
             flaps => self.timing.pace.heartbeat_interval * (1 << flaps.min(16)),

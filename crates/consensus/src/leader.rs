@@ -86,10 +86,10 @@ impl Leading {
             uncommitted_bytes: 0,
             heartbeat_due: now + pace.heartbeat_interval,
             commit_due: Time::MAX,
-            quorum_until: now + pace.detection_timeout_max(timing),
+            quorum_until: now + pace.election_timeout_max(timing),
             is_second_chance: false,
             peak: pace.quorum_peak(),
-            patience: pace.detection_timeout_min(timing),
+            patience: pace.election_timeout_min(timing),
             interval: pace.heartbeat_interval,
             lowered_at: now,
             told_at: now,
@@ -241,7 +241,7 @@ impl<C: Payload> Consensus<C> {
             Some(progress) => progress.heard_at,
             None => Time::ZERO,
         };
-        let timeout = |peer| self.timing.pace.detection_timeout(peer, initial);
+        let timeout = |peer| self.timing.pace.election_timeout(peer, initial);
         let answered_at = self.configuration().commit_quorum_reached(heard_at);
         // Only voters that were present then can have been in the fastest quorum.
         let Reverse(patience) = self.configuration().commit_quorum_reached(|peer| {
@@ -312,7 +312,7 @@ impl<C: Payload> Consensus<C> {
     fn adapt(&mut self, now: Time) {
         let (id, initial) = (self.config.id, self.config.timing);
         let floor = self.floor(now);
-        let window = self.timing.pace.detection_timeout_max(initial);
+        let window = self.timing.pace.election_timeout_max(initial);
         let configuration = self.history.newest();
         let leading = self.leading.as_mut().expect("a leader leads");
         let elapsed = now.since(leading.ticked_at);
@@ -365,7 +365,7 @@ impl<C: Payload> Consensus<C> {
             leading.interval = self.timing.pace.heartbeat_interval;
         }
         if all_know {
-            leading.patience = self.timing.pace.detection_timeout_min(initial);
+            leading.patience = self.timing.pace.election_timeout_min(initial);
         }
     }
 
@@ -381,7 +381,7 @@ impl<C: Payload> Consensus<C> {
     /// The longest election timeout of the voters. A peer that is silent for this long counts as
     /// lost.
     pub(crate) fn window(&self) -> Duration {
-        self.timing.pace.detection_timeout_max(self.config.timing)
+        self.timing.pace.election_timeout_max(self.config.timing)
     }
 
     /// When this leader sent the newest heartbeat that a commit quorum has answered.

@@ -100,7 +100,7 @@ pub(crate) fn fade(peak: Duration, elapsed: Duration) -> Duration {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct VoterPace {
     /// How long it believes a silent leader alive.
-    pub detection_timeout: Duration,
+    pub election_timeout: Duration,
     /// The measurements behind it; a new leader starts with them.
     pub estimate: Estimate,
 }
@@ -124,18 +124,18 @@ impl Pace {
     /// The timing before any leader has measured anything.
     pub(crate) fn initial(timing: Timing, configuration: &Configuration) -> Self {
         let voters = configuration.voters();
-        let detection_timeout = timing.detection_timeout;
+        let election_timeout = timing.election_timeout;
         let estimate = Estimate::default();
         Self {
             version: 0,
             heartbeat_interval: timing.heartbeat_interval,
-            gap: widest_gap(detection_timeout, voters.len()),
+            gap: widest_gap(election_timeout, voters.len()),
             succession: voters.iter().copied().collect(),
             voters: voters
                 .into_iter()
                 .map(|id| {
                     let voter = VoterPace {
-                        detection_timeout,
+                        election_timeout,
                         estimate,
                     };
                     (id, voter)
@@ -169,8 +169,8 @@ impl Pace {
                     loss_ppm,
                     samples: _,
                 } = &voter.estimate;
-                fits(&voter.detection_timeout)
-                    && *heartbeat_interval < voter.detection_timeout
+                fits(&voter.election_timeout)
+                    && *heartbeat_interval < voter.election_timeout
                     && fits(mean)
                     && fits(deviation)
                     && fits(peak)
@@ -179,16 +179,16 @@ impl Pace {
     }
 
     /// How long `id` believes a silent leader alive.
-    pub(crate) fn detection_timeout(&self, id: ReplicaId, initial: Timing) -> Duration {
+    pub(crate) fn election_timeout(&self, id: ReplicaId, initial: Timing) -> Duration {
         self.voters
             .get(&id)
-            .map_or(initial.detection_timeout, |voter| voter.detection_timeout)
+            .map_or(initial.election_timeout, |voter| voter.election_timeout)
     }
 
     /// The longest election timeout, which limits check-quorum.
-    pub(crate) fn detection_timeout_max(&self, initial: Timing) -> Duration {
-        let timeouts = self.voters.values().map(|voter| voter.detection_timeout);
-        timeouts.max().unwrap_or(initial.detection_timeout)
+    pub(crate) fn election_timeout_max(&self, initial: Timing) -> Duration {
+        let timeouts = self.voters.values().map(|voter| voter.election_timeout);
+        timeouts.max().unwrap_or(initial.election_timeout)
     }
 
     /// The longest time that a commit quorum took to answer the leader that decided this.
@@ -200,9 +200,9 @@ impl Pace {
 
     /// The shortest election timeout: how long a silent leader is believed alive when other voters
     /// want to replace it.
-    pub(crate) fn detection_timeout_min(&self, initial: Timing) -> Duration {
-        let timeouts = self.voters.values().map(|voter| voter.detection_timeout);
-        timeouts.min().unwrap_or(initial.detection_timeout)
+    pub(crate) fn election_timeout_min(&self, initial: Timing) -> Duration {
+        let timeouts = self.voters.values().map(|voter| voter.election_timeout);
+        timeouts.min().unwrap_or(initial.election_timeout)
     }
 
     /// How long after its election timeout `id` stands. Voters outside the succession stand last.
@@ -214,9 +214,9 @@ impl Pace {
 }
 
 /// All ranks stand within one election timeout.
-fn widest_gap(detection_timeout: Duration, voters: usize) -> Duration {
+fn widest_gap(election_timeout: Duration, voters: usize) -> Duration {
     let others = u32::try_from(voters.saturating_sub(1)).unwrap_or(u32::MAX);
-    detection_timeout / others.max(1)
+    election_timeout / others.max(1)
 }
 
 /// A leader's measurements of one peer.
@@ -339,7 +339,7 @@ pub(crate) fn plan<'a>(
         let estimate = estimate(id);
         if estimate.samples < SAMPLES_MIN {
             return current
-                .detection_timeout(id, initial)
+                .election_timeout(id, initial)
                 .max(2 * estimate.delay() + 2 * stall);
         }
         let asked = meter(id).map_or(Duration::ZERO, |meter| meter.floor);
@@ -357,21 +357,21 @@ pub(crate) fn plan<'a>(
     let quorum = quorum.max(2 * peak).max(least).min(bounds.detection_max);
     let timeout = |id: ReplicaId| {
         let wanted = needed(id).max(quorum).min(bounds.detection_max);
-        let had = current.detection_timeout(id, initial);
+        let had = current.election_timeout(id, initial);
         settle(had, wanted, may_lower)
     };
     let voter_paces: BTreeMap<ReplicaId, VoterPace> = voters
         .iter()
         .map(|id| {
             let voter = VoterPace {
-                detection_timeout: timeout(*id),
+                election_timeout: timeout(*id),
                 estimate: estimate(*id),
             };
             (*id, voter)
         })
         .collect();
-    let shortest = voter_paces.values().map(|voter| voter.detection_timeout);
-    let shortest = shortest.min().unwrap_or(initial.detection_timeout);
+    let shortest = voter_paces.values().map(|voter| voter.election_timeout);
+    let shortest = shortest.min().unwrap_or(initial.election_timeout);
     let in_quorum = || {
         let others = voters.iter().filter(|id| **id != leader);
         others
@@ -424,7 +424,7 @@ pub(crate) fn is_news(old: &Pace, new: &Pace) -> bool {
             .voters
             .values()
             .zip(new.voters.values())
-            .any(|(a, b)| differs(a.detection_timeout, b.detection_timeout))
+            .any(|(a, b)| differs(a.election_timeout, b.election_timeout))
 }
 
 #[cfg(test)]
@@ -446,7 +446,7 @@ mod tests {
     fn initial() -> Timing {
         Timing {
             heartbeat_interval: 100 * MS,
-            detection_timeout: 1_000 * MS,
+            election_timeout: 1_000 * MS,
         }
     }
 
@@ -505,10 +505,10 @@ mod tests {
     #[test]
     fn a_fast_network_settles_at_the_floor_and_a_slow_one_above_its_round_trips() {
         let near = settled(3, &of(&[1, 1]), Duration::ZERO);
-        assert_eq!(near.voters[&ReplicaId(2)].detection_timeout, 200 * MS);
+        assert_eq!(near.voters[&ReplicaId(2)].election_timeout, 200 * MS);
         assert!(near.heartbeat_interval >= 30 * MS && near.heartbeat_interval <= 40 * MS);
         let far = settled(3, &of(&[150, 150]), Duration::ZERO);
-        let timeout = far.voters[&ReplicaId(2)].detection_timeout;
+        let timeout = far.voters[&ReplicaId(2)].election_timeout;
         assert!(timeout >= 300 * MS && timeout < 1_000 * MS, "{timeout:?}");
         assert!(far.heartbeat_interval * 2 <= timeout);
     }
@@ -516,19 +516,19 @@ mod tests {
     #[test]
     fn one_slow_voter_has_a_long_timeout_of_its_own_and_slows_nobody_down() {
         let pace = settled(3, &of(&[1, 400]), Duration::ZERO);
-        assert_eq!(pace.voters[&ReplicaId(2)].detection_timeout, 200 * MS);
-        assert!(pace.voters[&ReplicaId(3)].detection_timeout >= 800 * MS);
+        assert_eq!(pace.voters[&ReplicaId(2)].election_timeout, 200 * MS);
+        assert!(pace.voters[&ReplicaId(3)].election_timeout >= 800 * MS);
         assert!(pace.heartbeat_interval <= 40 * MS);
     }
 
     #[test]
-    fn all_ranks_stand_within_one_detection_timeout() {
+    fn all_ranks_stand_within_one_election_timeout() {
         for voters in 2..=7 {
             let round_trips: Vec<u64> = (1..voters).map(|n| n * 30).collect();
             let pace = settled(voters, &of(&round_trips), Duration::ZERO);
             let others = u32::try_from(voters - 1).expect("small");
             for voter in pace.voters.values() {
-                assert!(pace.gap * others <= voter.detection_timeout, "{pace:?}");
+                assert!(pace.gap * others <= voter.election_timeout, "{pace:?}");
             }
         }
     }
@@ -537,7 +537,7 @@ mod tests {
     fn a_floor_is_respected_up_to_the_bound() {
         let floored = |floor| {
             let pace = settled(3, &of(&[1, 1]), floor);
-            pace.voters[&ReplicaId(3)].detection_timeout
+            pace.voters[&ReplicaId(3)].election_timeout
         };
         assert_eq!(floored(700 * MS), 700 * MS);
         assert_eq!(floored(60_000 * MS), 5_000 * MS);

@@ -351,7 +351,7 @@ impl<C: Payload> Consensus<C> {
 
     /// How long an append or snapshot piece to `peer` stays unanswered before it is sent again.
     pub(crate) fn resend_after(&self, peer: ReplicaId) -> Duration {
-        let timeout = self.timing.pace.detection_timeout(peer, self.config.timing);
+        let timeout = self.timing.pace.election_timeout(peer, self.config.timing);
         (self.timing.pace.heartbeat_interval * 2).max(timeout / 2)
     }
 
@@ -389,7 +389,7 @@ impl<C: Payload> Consensus<C> {
             return false;
         };
         // The peer was as good as dead, so delays in that time say nothing about the link.
-        let patience = self.timing.pace.detection_timeout_min(self.config.timing);
+        let patience = self.timing.pace.election_timeout_min(self.config.timing);
         if now.since(progress.heard_at) >= patience * DEAD_TIMEOUTS {
             progress.meter.forget_outstanding();
         }

@@ -735,7 +735,7 @@ impl Replica {
         }
         if serving.renewal.reached().is_none() {
             let (peers, last) = (self.consensus.progress(), self.last_index());
-            let silence = self.consensus.detection_timeout();
+            let silence = self.consensus.election_timeout();
             let serving = self.serving_mut().expect("it serves");
             if !serving.renewal.is_due(now, silence, last, &peers) {
                 return;

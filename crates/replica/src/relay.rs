@@ -92,7 +92,7 @@ impl Replica {
             return;
         }
         // Two or three heartbeats. A peer heard since then is probably still reachable directly.
-        let silence = self.consensus.detection_timeout() / 2;
+        let silence = self.consensus.election_timeout() / 2;
         let is_new = origin != from && self.relay.learn(origin, from, silence, now);
         if target != own {
             let next = self.relay.next(target);

@@ -432,14 +432,14 @@ impl ServerConfig {
     /// The timing until a leader has measured its voters: slow enough for servers on two
     /// continents.
     pub(crate) fn initial_timing(&self) -> Timing {
-        let detection_timeout = Duration::from_secs(1)
+        let election_timeout = Duration::from_secs(1)
             .max(self.timing.detection_min)
             .min(self.timing.detection_max);
         Timing {
-            heartbeat_interval: (detection_timeout / 10)
+            heartbeat_interval: (election_timeout / 10)
                 .max(self.timing.heartbeat_min)
                 .min(self.timing.heartbeat_max),
-            detection_timeout,
+            election_timeout,
         }
     }
 

@@ -311,7 +311,7 @@ impl World {
         let mut leading = replicas.filter(|running| running.replica.role() == Role::Leader);
         let Some(leader) = leading.next() else { return };
         let pace = leader.replica.consensus().pace();
-        let timeouts = pace.voters.values().map(|voter| voter.detection_timeout);
+        let timeouts = pace.voters.values().map(|voter| voter.election_timeout);
         let (shortest, longest) = (timeouts.clone().min(), timeouts.max());
         let heartbeats = pace.heartbeat_interval * 5;
         if longest == Some(self.setup.timing_bounds.detection_min) && Some(heartbeats) <= shortest {

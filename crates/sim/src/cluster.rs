@@ -240,7 +240,7 @@ fn start_servers(settings: &Settings, random: &mut Rng) -> World {
     let (seed, ttl) = (random.u64(..), Duration::from_millis(settings.ttl_ms));
     let timing = Timing {
         heartbeat_interval: ttl / 12,
-        detection_timeout: ttl / 3,
+        election_timeout: ttl / 3,
     };
     let setup = Setup {
         has_witness: false,

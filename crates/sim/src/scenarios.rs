@@ -166,7 +166,7 @@ fn peaceful(replicas: usize, plan: Vec<(Duration, Fault)>) -> Setup {
         equal_groups: 0,
         timing: Timing {
             heartbeat_interval: ms(50),
-            detection_timeout: ms(300),
+            election_timeout: ms(300),
         },
         timing_bounds: TimingBounds {
             heartbeat_min: ms(20),

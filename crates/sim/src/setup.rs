@@ -132,9 +132,7 @@ impl Setup {
     /// A disk that finishes nothing for this long counts as stalled.
     #[must_use]
     pub fn disk_stall(&self) -> Duration {
-        self.timing
-            .detection_timeout
-            .max(Duration::from_millis(200))
+        self.timing.election_timeout.max(Duration::from_millis(200))
     }
 
     /// Draws a world from a seed.
@@ -147,7 +145,7 @@ impl Setup {
         let detection_ms = heartbeat_ms * random.u64(5..=10);
         let timing = Timing {
             heartbeat_interval: Duration::from_millis(heartbeat_ms),
-            detection_timeout: Duration::from_millis(detection_ms),
+            election_timeout: Duration::from_millis(detection_ms),
         };
         // In a third of the worlds timeouts are fixed; in the others they adapt.
         let timing_bounds = if random.u8(..3) == 0 {
@@ -241,7 +239,7 @@ impl Setup {
             faulty_for,
             calm_for,
             operations_min,
-            election: timing_bounds.detection_max.max(timing.detection_timeout) * 6,
+            election: timing_bounds.detection_max.max(timing.election_timeout) * 6,
             quality,
             sync: Duration::from_micros([100, 500, 2_000, 8_000][random.usize(..4)]),
             snapshot_entries: if random.bool() {

@@ -379,7 +379,7 @@ impl World {
             // Time to notice the stall, to offer leadership, and to offer it again if the first
             // server did not take it.
             let timeout = world.setup.timing_bounds.detection_max;
-            let timeout = timeout.max(world.setup.timing.detection_timeout);
+            let timeout = timeout.max(world.setup.timing.election_timeout);
             let gone_after = world.setup.disk_stall() * 6 + timeout * 3 + Duration::from_secs(1);
             world.checkers.stalls.bounds = Some((world.setup.disk_stall(), gone_after));
         }

@@ -521,7 +521,7 @@ impl Neighbours {
 }
 
 #[test]
-fn the_largest_detection_timeout_is_found_wherever_it_is() {
+fn the_largest_election_timeout_is_found_wherever_it_is() {
     let status = serde_json::json!({"servers": [{"timing": {"detection_timeout_us": 90}}, {"detection_timeout_us": 120}]});
     assert_eq!(largest(&status, "detection_timeout_us"), Some(120.0));
     assert_eq!(largest(&status, "other"), None);

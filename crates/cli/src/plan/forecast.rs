@@ -27,7 +27,7 @@ pub(super) struct Voter {
     /// Whether it sent no measurements. It then cannot lead now either.
     pub(super) is_silent: bool,
     /// How long it waits for a silent leader.
-    pub(super) detection_timeout: Duration,
+    pub(super) election_timeout: Duration,
     /// Its delay behind the first server of the succession.
     pub(super) delay: Duration,
     /// How long its disk takes to sync a write.
@@ -184,7 +184,7 @@ impl Measured {
         let worst = |a, b| Some(self.round_trip(a, b)?.worst);
         // The last heartbeat is still in flight when the leader falls silent.
         let doubts =
-            |id: ReplicaId| Some(worst(leader, id)? / 2 + self.voters[&id].detection_timeout);
+            |id: ReplicaId| Some(worst(leader, id)? / 2 + self.voters[&id].election_timeout);
         let stands = doubts(candidate)? + self.voters[&candidate].delay;
         let others = || {
             set.voters

@@ -19,7 +19,7 @@ fn measured(regions: &[&str]) -> Measured {
         .map(|(id, region)| {
             let voter = Voter {
                 region: (*region).to_owned(),
-                detection_timeout: 200 * MS,
+                election_timeout: 200 * MS,
                 delay: 100 * MS * id.saturating_sub(2),
                 ..Voter::default()
             };
@@ -154,7 +154,7 @@ fn writes_stop_for_detection_rank_pre_vote_vote_and_two_commits() {
     // A voter with a longer election timeout grants its pre-vote later: after 25 + 400 + 25 ms
     // instead of 275 ms.
     let slow = three.voters.get_mut(&ReplicaId(3)).unwrap();
-    slow.detection_timeout = 400 * MS;
+    slow.election_timeout = 400 * MS;
     assert_eq!(outage(&three), ends(640, 765));
     assert_eq!(
         three.outage(&set(&three, sizes(3, 1)), ReplicaId(1), &left),

@@ -33,7 +33,7 @@ pub(crate) fn messages() -> Vec<PeerMessage> {
         samples: 500,
     };
     let voter = |timeout| VoterPace {
-        detection_timeout: ms(timeout),
+        election_timeout: ms(timeout),
         estimate,
     };
     let pace = Pace {

@@ -160,7 +160,7 @@ fn a_leader_refuses_more_than_its_limit_uncommitted() {
 }
 
 #[test]
-fn a_fresh_process_stands_in_its_rank_without_a_detection_timeout() {
+fn a_fresh_process_stands_in_its_rank_without_an_election_timeout() {
     let core = boot(0, at(0, 0), Vec::new());
     let heartbeat = settings(1).timing.heartbeat_interval;
     assert_eq!(core.deadline(), START + heartbeat);

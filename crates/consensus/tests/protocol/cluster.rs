@@ -113,7 +113,7 @@ pub(crate) fn configuration(
 
 const TIMING: Timing = Timing {
     heartbeat_interval: Duration::from_millis(20),
-    detection_timeout: Duration::from_millis(100),
+    election_timeout: Duration::from_millis(100),
 };
 
 /// Small limits, so that a few commands reach them.

@@ -109,7 +109,7 @@ impl Garbage {
             voters: (0..self.rng.u64(0..5))
                 .map(|id| {
                     let voter = VoterPace {
-                        detection_timeout: self.duration(),
+                        election_timeout: self.duration(),
                         estimate: estimate(self),
                     };
                     (ReplicaId(id), voter)

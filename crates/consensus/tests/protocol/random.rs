@@ -512,7 +512,7 @@ impl Run {
             }
         }
         let goal = self.committed.len() + 3;
-        let end = self.cluster.now + 50 * self.cluster.config.timing.detection_timeout;
+        let end = self.cluster.now + 50 * self.cluster.config.timing.election_timeout;
         while self.cluster.now < end {
             self.cluster.settle();
             self.check();

@@ -18,7 +18,7 @@ fn defaults(seed: u64) -> Config {
     Config {
         timing: Timing {
             heartbeat_interval: ms(100),
-            detection_timeout: ms(1_000),
+            election_timeout: ms(1_000),
         },
         timing_bounds: TimingBounds {
             heartbeat_min: ms(20),

@@ -293,7 +293,7 @@ impl Cluster {
 fn start(id: ReplicaId, configuration: &Configuration, state: State, now: Time) -> Replica {
     let timing = Timing {
         heartbeat_interval: ms(50),
-        detection_timeout: ms(300),
+        election_timeout: ms(300),
     };
     let config = Config {
         consensus: quorate_consensus::Config {

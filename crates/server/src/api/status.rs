@@ -201,7 +201,7 @@ impl NativeApi {
 fn timing_of(pace: &Pace, bounds: &TimingBounds) -> api::BackboneTiming {
     let voters = pace.voters.iter().map(|(id, voter)| api::VoterTiming {
         id: *id,
-        detection_timeout_us: us(voter.detection_timeout),
+        detection_timeout_us: us(voter.election_timeout),
         round_trip_us: us(voter.estimate.mean),
         deviation_us: us(voter.estimate.deviation),
         worst_us: us(voter.estimate.peak),

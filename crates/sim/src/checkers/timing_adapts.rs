@@ -87,7 +87,7 @@ impl Timing {
                     "what was measured of {id} is forgotten: {had:?} became {voter:?}"
                 ));
             }
-            if voter.detection_timeout >= had.detection_timeout {
+            if voter.election_timeout >= had.election_timeout {
                 continue;
             }
             falls = true;
@@ -97,7 +97,7 @@ impl Timing {
                 ));
             }
             // Rounding may take off a nanosecond.
-            if voter.detection_timeout + Duration::from_nanos(1) < had.detection_timeout * 3 / 4 {
+            if voter.election_timeout + Duration::from_nanos(1) < had.election_timeout * 3 / 4 {
                 return fail(format!(
                     "the timeout of {id} falls by more than a quarter: {had:?} became {voter:?}"
                 ));
@@ -180,7 +180,7 @@ fn beats_too_often(pace: &Pace, heartbeat_max: Duration) -> Option<String> {
         return None;
     }
     let voters = pace.voters.values();
-    let shortest = voters.clone().map(|voter| voter.detection_timeout).min()?;
+    let shortest = voters.clone().map(|voter| voter.election_timeout).min()?;
     let estimates = voters.map(|voter| voter.estimate);
     let loss = estimates.clone().map(|of| of.loss_ppm).max()?;
     // The last heartbeat still has to arrive.
@@ -211,7 +211,7 @@ mod tests {
 
     fn pace(version: u64, timeout_ms: u64, samples: u32) -> Pace {
         let voter = VoterPace {
-            detection_timeout: Duration::from_millis(timeout_ms),
+            election_timeout: Duration::from_millis(timeout_ms),
             estimate: Estimate {
                 samples,
                 ..Estimate::default()

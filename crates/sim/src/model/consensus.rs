@@ -36,7 +36,7 @@ use quorate_consensus::{
 use quorate_types::{ConfigEpoch, ReplicaId, Time};
 
 use self::ghost::{Counts, Ghost, Guarantee};
-use self::server::{DETECTION, Effect, Envelope, Read, Server, Word};
+use self::server::{ELECTION_TIMEOUT, Effect, Envelope, Read, Server, Word};
 pub use self::start::Start;
 use super::explorer::{Hash128, Model};
 
@@ -375,7 +375,7 @@ fn give_up(
         if is_done(&server.core) {
             break;
         }
-        server.now = server.now + DETECTION;
+        server.now = server.now + ELECTION_TIMEOUT;
         server.step(effects, |core, now, out| core.on_tick(now, out))?;
     }
     // The heartbeats that it sends in between are lost.
@@ -534,7 +534,7 @@ impl Model for Elections {
                         .retain(|known| known.prints[0] != letter.prints[0]),
                 }
                 if matches!(action, Action::DeliverLate(_)) {
-                    server.now = server.now + DETECTION;
+                    server.now = server.now + ELECTION_TIMEOUT;
                 }
                 server.step(&mut effects, |core, now, out| {
                     core.on_message(now, *from, message.clone(), out);

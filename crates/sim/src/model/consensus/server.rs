@@ -28,13 +28,13 @@ impl Payload for Word {
 /// when an action says so.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 /// See [`HEARTBEAT`].
-pub(super) const DETECTION: Duration = Duration::from_secs(1_000_000);
+pub(super) const ELECTION_TIMEOUT: Duration = Duration::from_secs(1_000_000);
 
 /// Random numbers only move deadlines, so the generator does not belong to the core's state.
 fn config(id: ReplicaId, append_bytes_max: usize) -> Config {
     let timing = Timing {
         heartbeat_interval: HEARTBEAT,
-        detection_timeout: DETECTION,
+        election_timeout: ELECTION_TIMEOUT,
     };
     Config {
         id,
@@ -217,7 +217,7 @@ pub(super) struct Server {
 impl Server {
     /// Starts a server from `disk`.
     pub(super) fn new(id: ReplicaId, disk: Disk, append_bytes_max: usize) -> Self {
-        let now = Time::ZERO + DETECTION;
+        let now = Time::ZERO + ELECTION_TIMEOUT;
         Self {
             id,
             core: start(id, &disk, append_bytes_max, now),
