@@ -77,6 +77,7 @@ pub fn run(data: &[u8]) {
         50 => drop(round::<api::SteerDivergence>(bytes)),
         51 => drop(round::<api::KeyHistory>(bytes)),
         52 => drop(round::<api::ResizeSet>(bytes)),
+        53 => drop(round::<api::UpdateSetOptions>(bytes)),
         _ => {}
     }
 }

@@ -65,10 +65,7 @@ const TABLE: &[Row] = &[
     ),
     row("store", &["client"]),
     row("kit", &[]),
-    row(
-        "frontend",
-        &["types", "text", "wire", "client", "server", "agent"],
-    ),
+    row("frontend", &["types", "text", "wire", "client", "server"]),
     row(
         "lab",
         &[

@@ -17,16 +17,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use peers::{ask, open_port};
-pub use quorate_client::FIRST_PRIMARY_LABEL;
-use quorate_client::{GroupName, GroupSpec, NodeHealth, Time};
+use quorate_client::{GroupName, NodeHealth, Time};
 use quorate_failover::{Question, Status, View};
 pub(crate) use runner::Runner;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot, watch};
-
-/// In a group's `prefer`, this label names the node whose data is to replace that of all others.
-pub const WINNER_LABEL: &str = "quorate/winner";
-/// In a group's `prefer`, this label pauses failover. No node has any of these labels.
-pub const PAUSED_LABEL: &str = "quorate/paused";
 
 /// How long a step waits for its node to hear of a primary.
 const PRIMARY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,13 +35,6 @@ pub fn node_of(agent: &str, set: &str) -> String {
 #[must_use]
 pub fn shard_of(set: &GroupName) -> Option<GroupName> {
     GroupName::new(&format!("{set}/0000")).ok()
-}
-
-/// The value of a label in a group's `prefer`.
-#[must_use]
-pub fn setting<'a>(spec: &'a GroupSpec, label: &str) -> Option<&'a str> {
-    let found = spec.prefer.iter().find(|(name, _)| name == label);
-    found.map(|(_, value)| value.as_str())
 }
 
 /// What a runner shows.

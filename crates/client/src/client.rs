@@ -6,6 +6,7 @@ mod endpoint;
 mod identity;
 mod insight;
 pub(crate) mod operations;
+mod options;
 mod overload;
 mod replicas;
 mod shards;

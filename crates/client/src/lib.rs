@@ -78,7 +78,7 @@ pub use quorate_types::{
     NodeName, OperationLimits, OperationNumber, OperationOrder, OperationPacing, OperationPlan,
     OperationStage, OperationStep, PollAnswer, RECOVERY_LABEL, ReplicaDirective, ReplicaId,
     ReplicaReport, ReplicaRole, ReplicaSet, ReplicaStatus, Revision, Route, SLOTS, SessionId,
-    SetChange, ShardId, ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots,
+    SetChange, SetOptions, ShardId, ShardKey, ShardLeader, ShardMove, ShardOrder, ShardSpec, Slots,
     StepCondition, StepOrder, StepOutcome, StepPlace, StepReport, TenureNumber, Time, slot_of,
 };
 pub use quorate_types::{FIRST_PRIMARY_LABEL, PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL};

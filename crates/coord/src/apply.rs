@@ -193,11 +193,7 @@ impl State {
                 group,
                 spec,
                 expected,
-            } => {
-                self.shard_reader().check_policy_of_shard(group, spec)?;
-                self.group_writer()
-                    .update_group(cx, group, spec.clone().into(), *expected)
-            }
+            } => self.shard_writer().update_group(cx, group, spec, *expected),
             Command::DeleteGroup { group, expected } => {
                 self.group_writer().delete_group(cx, group, *expected)
             }
@@ -368,6 +364,7 @@ impl State {
         validate::at_most(Quantity::FeatureLevel, level.0, FEATURE_LEVEL_MAX.0)?;
         // It never falls: an earlier leader's raise may be applied after a later one's.
         let had_planners = self.has(Rule::Planners);
+        let had_options = self.has(Rule::SetOptions);
         self.note_feature_level(level);
         if self.has(Rule::Planners) && !had_planners {
             self.operation_writer().adopt_operations(cx);
@@ -378,6 +375,9 @@ impl State {
             self.reconsider_failing_holders(cx);
             let now = self.now();
             Arc::make_mut(&mut self.record).extend_key_history(now, self.members.keys());
+        }
+        if self.has(Rule::SetOptions) && !had_options {
+            self.shard_writer().adopt_options();
         }
         done()
     }

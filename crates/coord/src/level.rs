@@ -183,13 +183,13 @@ rules! {
     /// A replica set's first poll ignores an answer that a node gives while a step restarts it.
     RestartingFoundersAnswerLater = 4,
 
-    /// A replica set with the label for it elects the newest data once all members have answered.
+    /// A replica set with the option for it elects the newest data once all members have answered.
     SetsRecover = 4,
     /// All loaded copies join together a replica set that is too small to acknowledge a write.
     NewcomersJoinTogether = 4,
     /// A node that stands again with the same copy changes its endpoints and its priority.
     StandUpdatesContender = 4,
-    /// A set with the label for it is neither split nor merged.
+    /// A set with the option for it is neither split nor merged.
     FixedSlots = 4,
 
     /// The tree of ZooKeeper's protocol.
@@ -202,6 +202,8 @@ rules! {
 
     /// A snapshot is a list of tagged, versioned sections.
     SnapshotSections = 5,
+    /// A set's options are typed. Before, they are labels in the specs of the set and its shards.
+    SetOptions = 5,
 }
 
 impl Rule {

@@ -135,6 +135,7 @@ impl Policy<'_> {
             Command::SteerShards { order } => Some(self.order_scope(order)),
             Command::Shards(ShardCommand::AcceptLoss { name, .. }) => Some(self.scope_of(name)),
             Command::Shards(ShardCommand::Resize(it)) => Some(format!("{}/", it.set)),
+            Command::Shards(ShardCommand::UpdateOptions { set, .. }) => Some(format!("{set}/")),
             _ => None,
         }
     }

@@ -15,6 +15,7 @@ mod hosts;
 mod index;
 mod level2;
 mod losses;
+mod options;
 mod orders;
 mod placement;
 mod planner;
@@ -32,8 +33,8 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use quorate_text::Message;
 use quorate_types::{
-    BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionKey, ShardSpec,
-    Slots,
+    BATCH_MAX, ClusterTime, GroupName, HostedShard, NodeName, Revision, SessionKey, SetOptions,
+    ShardSpec, Slots,
 };
 use serde::{Deserialize, Serialize};
 
@@ -233,6 +234,8 @@ pub struct ShardStore {
     /// For shards without a replica set: the nodes that were ordered to delete their copy.
     removed: OrdMap<GroupId, Vec<NodeName>>,
     losses: HostLosses,
+    /// From level 5 on. A set without an entry has the default.
+    options: OrdMap<GroupName, SetOptions>,
     index: Index,
 }
 
@@ -251,6 +254,9 @@ impl ShardStore {
         }
         if !self.requests.sets().all(|set| self.sets.contains_key(set)) {
             return Err("a set waits for a placement and does not exist".into());
+        }
+        if !self.options.keys().all(|set| self.sets.contains_key(set)) {
+            return Err("a set has options and does not exist".into());
         }
         self.replica_sets.check(&self.by_id)?;
         match self.moving.iter().all(|id| self.by_id.contains_key(id)) {

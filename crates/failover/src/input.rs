@@ -1,11 +1,11 @@
 //! All that a [`Manager`](crate::Manager) is told, and all that it asks for.
 
 use quorate_types::{
-    FencingToken, NodeName, Position, ReplicaDirective, ReplicaReport, SessionKey, TenureId, Time,
+    FencingToken, NodeName, Position, ReplicaDirective, ReplicaReport, SessionKey, SetOptions,
+    TenureId, Time,
 };
 
 use crate::driver::{Observation, Order, Outage};
-use crate::manager::SetOptions;
 use crate::status::{Question, Status};
 use crate::stored::Stored;
 

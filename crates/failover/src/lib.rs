@@ -13,6 +13,6 @@ pub use driver::{
     LinkState, Links, Loaded, Log, Observation, Order, Outage, Resync, Role, Shutdown, Tail,
 };
 pub use input::{Group, GroupAnswer, Input, Output};
-pub use manager::{Host, Manager, SetOptions, Settings};
+pub use manager::{Host, Manager, Settings};
 pub use status::{Promise, Question, Serving, Status, View};
 pub use stored::{Lineage, Restart, Stored};

@@ -25,7 +25,9 @@ mod view;
 
 use std::time::Duration;
 
-use quorate_types::{DataId, DataPosition, FencingToken, GroupName, NodeName, Time, stable_hash};
+use quorate_types::{
+    DataId, DataPosition, FencingToken, GroupName, NodeName, SetOptions, Time, stable_hash,
+};
 
 use crate::driver::Order;
 use crate::input::{Input, Output};
@@ -65,17 +67,6 @@ pub struct Settings {
     pub interval: Duration,
     /// A random number, for the ids of copies.
     pub seed: u64,
-}
-
-/// What the operator has set for the replica set.
-#[derive(Clone, Debug, Default)]
-pub struct SetOptions {
-    /// The node whose data a new set begins with.
-    pub first_primary: Option<NodeName>,
-    /// The node whose data is to replace that of all others. Those stay parked, without a session.
-    pub winner: Option<NodeName>,
-    /// Whether failover is paused.
-    pub is_paused: bool,
 }
 
 /// Manages one database.

@@ -7,13 +7,12 @@ use std::time::Duration;
 use fastrand::Rng;
 use quorate_failover::{
     Group, GroupAnswer, Host, Input, LinkState, Loaded, Log, Manager, Observation, Order, Outage,
-    Output, Promise, Question, Resync, Role, Serving, SetOptions, Settings, Shutdown, Status,
-    Stored,
+    Output, Promise, Question, Resync, Role, Serving, Settings, Shutdown, Status, Stored,
 };
 use quorate_types::{
     Assignment, DataId, DataPosition, FencingToken, GroupName, Member, NodeName, ReplicaDirective,
-    ReplicaReport, ReplicaRole, ReplicaSet, Revision, SessionId, SessionKey, SetChange, ShardId,
-    ShardKey, ShardLeader, Slots, TenureId, TenureNumber, Time,
+    ReplicaReport, ReplicaRole, ReplicaSet, Revision, SessionId, SessionKey, SetChange, SetOptions,
+    ShardId, ShardKey, ShardLeader, Slots, TenureId, TenureNumber, Time,
 };
 
 const SEEDS: u64 = 300;
@@ -273,11 +272,9 @@ impl World {
             78..80 => self.assignment(data),
             80 => Input::Handover(token, self.rng.bool().then(|| node(1))),
             81 => {
-                self.options = SetOptions {
-                    first_primary: Some(node(self.rng.u64(..2))),
-                    winner: self.rarely().then(|| node(self.rng.u64(..2))),
-                    is_paused: self.rarely(),
-                };
+                self.options.first_primary = Some(node(self.rng.u64(..2)));
+                self.options.winner = self.rarely().then(|| node(self.rng.u64(..2)));
+                self.options.is_paused = self.rarely();
                 self.found()
             }
             82 => {

@@ -1,7 +1,6 @@
 //! The specs of sets of managed databases.
 
-use quorate_agent::database::FIRST_PRIMARY_LABEL;
-use quorate_client::{ElectionPolicy, GroupSpec, NodeName, RECOVERY_LABEL, ShardSpec};
+use quorate_client::{ElectionPolicy, GroupSpec, NodeName, SetOptions, ShardSpec};
 
 use crate::exit::Failure;
 
@@ -10,16 +9,15 @@ const HANDOVER_DEADLINE_MS: u64 = 5_000;
 
 /// The spec of a new set.
 pub fn new_spec(primary: &NodeName, replicas: u32, acks: u32) -> anyhow::Result<ShardSpec> {
-    let group = GroupSpec {
-        prefer: vec![
-            (FIRST_PRIMARY_LABEL.into(), primary.to_string()),
-            (RECOVERY_LABEL.into(), "true".into()),
-        ],
+    let mut group = GroupSpec {
         handover_deadline_ms: HANDOVER_DEADLINE_MS,
         // A switch disconnects all clients, which is too costly for balancing leaders.
         spread: false,
         ..GroupSpec::default()
     };
+    let mut options = SetOptions::default();
+    (options.first_primary, options.recovers) = (Some(primary.clone()), true);
+    options.write_labels(&mut group);
     sized(
         ShardSpec {
             group,

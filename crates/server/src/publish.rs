@@ -416,7 +416,7 @@ pub(crate) fn serves_without_agent(state: &State, group: &Group) -> bool {
         node.is_some_and(|node| state.nodes().outage_of(node).is_none())
     };
     let last_led = (group.history.iter()).rfind(|past| past.activated_at.is_some());
-    (group.spec.is_database() && group.phase == Phase::Polling)
+    (state.shards().is_database(group) && group.phase == Phase::Polling)
         && last_led.is_some_and(|past| past.cause == Cause::Expired)
         && group.tenure.as_ref().is_some_and(|poll| {
             poll.asked.values().all(Option::is_none) && poll.asked.keys().any(is_healthy)

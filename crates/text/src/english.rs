@@ -136,6 +136,7 @@ M::ResizeSet { set, node, is_added, replicas } => match is_added {
 true => format!("give {set:?} {replicas} replicas, with node {node:?}, whose own data is replaced"),
 false => format!("give {set:?} {replicas} replicas, without node {node:?}"),
 },
+        M::UpdateSetOptions { set } => format!("change the options of set {set:?}"),
         M::DownloadSnapshot => "download a snapshot".into(),
         M::Outage { outage } => format!("outage: {}", crate::describe_outage(outage)),
         M::ListZnodes => "read the whole ZooKeeper tree, for an export or an import".into(),

@@ -524,6 +524,9 @@ messages! {
     Outage {
         outage: Box<Outage>,
     },
+    UpdateSetOptions {
+        set: GroupName,
+    },
 }
 
 /// A request of ZooKeeper's protocol that changes a znode.

@@ -10,6 +10,7 @@ mod mode;
 mod name;
 mod number;
 mod operation;
+mod options;
 mod outage;
 mod pacing;
 mod payload;
@@ -35,6 +36,7 @@ pub use operation::{
     OperationLimits, OperationOrder, OperationPlan, OperationStage, OperationStep, StepCondition,
     StepOrder, StepPlace, StepResult,
 };
+pub use options::{FIRST_PRIMARY_LABEL, FIXED_SLOTS_LABEL, RECOVERY_LABEL, SetOptions};
 pub use outage::{Outage, OutageCause, OutageId};
 pub use pacing::{
     MaintenanceWindow, NodeHealth, OperationPacing, PRIMARY_ROLE, ROLE_LABEL, STEPS_DOWN_LABEL,
@@ -50,9 +52,8 @@ pub use shard::{
     stable_hash,
 };
 pub use spec::{
-    BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, FIRST_PRIMARY_LABEL,
-    FIXED_SLOTS_LABEL, GroupSpec, NodeAdmission, OverduePolicy, REASON_BYTES_MAX, RECOVERY_LABEL,
-    SPEC_BYTES_MAX, TransferMode,
+    BATCH_MAX, ContenderSpec, DeposeQuorum, EPHEMERAL_LABEL, ElectionPolicy, GroupSpec,
+    NodeAdmission, OverduePolicy, REASON_BYTES_MAX, SPEC_BYTES_MAX, TransferMode,
 };
 pub use tenure::{
     Cause, Directive, DirectiveKind, FaultReport, GroupKey, Part, Phase, Position, Predecessor,

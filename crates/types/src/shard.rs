@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ElectionPolicy, FIXED_SLOTS_LABEL, GroupName, GroupSpec, NodeName, Revision};
+use crate::{ElectionPolicy, GroupName, GroupSpec, NodeName, Revision, SetOptions};
 
 /// How many slots all keys are spread over.
 pub const SLOTS: u32 = 1 << 16;
@@ -84,14 +84,14 @@ impl ShardSpec {
     /// them.
     #[must_use]
     pub fn has_fixed_slots(&self) -> bool {
-        (self.group.reserved_labels()).any(|(label, _)| label == FIXED_SLOTS_LABEL)
+        SetOptions::from_labels(&self.group).has_fixed_slots
     }
 
     /// Forbids or allows splits and merges. One that is under way goes on.
     pub fn set_fixed_slots(&mut self, is_fixed: bool) {
-        let prefer = &mut self.group.prefer;
-        prefer.retain(|(label, _)| label != FIXED_SLOTS_LABEL);
-        prefer.extend(is_fixed.then(|| (FIXED_SLOTS_LABEL.to_owned(), "true".to_owned())));
+        let mut options = SetOptions::from_labels(&self.group);
+        options.has_fixed_slots = is_fixed;
+        options.write_labels(&mut self.group);
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ProposedConfiguration;
+use crate::{FIRST_PRIMARY_LABEL, ProposedConfiguration};
 
 /// Largest encoded spec of a group, contender or node, in bytes.
 pub const SPEC_BYTES_MAX: usize = 64 * 1024;
@@ -12,13 +12,6 @@ pub const SPEC_BYTES_MAX: usize = 64 * 1024;
 pub const BATCH_MAX: usize = 10_000;
 /// The label of a node whose name is never used again. Its cordon or drain ends with its session.
 pub const EPHEMERAL_LABEL: &str = "quorate.ephemeral";
-/// In a group's `prefer`, this label lets its replica set elect the newest remaining data once all
-/// members have answered (docs/internals/failover.md#recovery). No node has it.
-pub const RECOVERY_LABEL: &str = "quorate/recovers";
-/// In a group's `prefer`, this label names the node whose data a managed database begins with.
-pub const FIRST_PRIMARY_LABEL: &str = "quorate/first-primary";
-/// In the `prefer` of a set's group spec, this label forbids splits and merges. No node has it.
-pub const FIXED_SLOTS_LABEL: &str = "quorate/fixed-slots";
 /// Longest reason in a fault report, in bytes.
 pub const REASON_BYTES_MAX: usize = 256;
 
@@ -145,13 +138,13 @@ impl Default for GroupSpec {
 }
 
 impl GroupSpec {
-    /// The entries of `prefer` that begin with `quorate/`. They hold settings, such as a managed
-    /// database's pause, and match no node.
+    /// The entries of `prefer` that begin with `quorate/`. They match no node, and may stand for
+    /// [`SetOptions`](crate::SetOptions).
     pub fn reserved_labels(&self) -> impl Iterator<Item = &(String, String)> {
         self.prefer.iter().filter(|it| it.0.starts_with("quorate/"))
     }
 
-    /// Whether agents manage a database in this group.
+    /// Whether it has the label of a managed database.
     #[must_use]
     pub fn is_database(&self) -> bool {
         self.prefer

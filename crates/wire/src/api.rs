@@ -60,7 +60,8 @@ pub use quorate_record::{Hash, KeyHistory, Subject};
 pub use record::{ProveRecord, ProvenRecord, ReadRecord, RecordPage, RecordProof};
 pub use replica::{
     AcceptLoss, BlockedGroup, BlockedList, HostReplicas, ListBlocked, PageShards, ReleaseName,
-    ReportReplicas, ResizeSet, RouteUpdate, SessionDown, SetHealth, ShardPage, WatchRoutes,
+    ReportReplicas, ResizeSet, RouteUpdate, SessionDown, SetHealth, ShardPage, UpdateSetOptions,
+    WatchRoutes,
 };
 pub use shard::{
     CreateShards, FinishMerge, HostShards, ListShards, ReplicaView, ShardHostView, ShardList,

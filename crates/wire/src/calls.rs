@@ -161,6 +161,9 @@ macro_rules! native_calls {
             /// Adds a named node to a set with one shard, or removes it.
             ResizeSet [User, Other]
             fn resize_set(ResizeSet) -> Done;
+            /// Replaces the options of a set.
+            UpdateSetOptions [Role(UpdateGroup), Other]
+            fn update_set_options(UpdateSetOptions) -> Done;
             /// Frees the name of a node and of its agent.
             ReleaseName [Role(ChangeAccess), Other]
             fn release_name(ReleaseName) -> Done;

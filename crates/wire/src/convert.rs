@@ -11,6 +11,7 @@ mod malformed;
 mod mapping;
 mod operation;
 mod operation_details;
+mod options;
 mod overload;
 mod proof;
 mod record;

@@ -12,7 +12,13 @@ use crate::input::Input;
 impl World {
     pub(super) fn replica_command(&self, input: &mut Input<'_>) -> Command {
         let session = self.session(input);
-        Command::Shards(match input.below(9) {
+        Command::Shards(match input.below(10) {
+            9 => ShardCommand::UpdateOptions {
+                set: Self::set(input),
+                options: options(input),
+                expected: (input.below(4) == 0)
+                    .then(|| Revision(input.number(self.state.revision().0))),
+            },
             0 => {
                 return Command::Names(NameCommand::Release {
                     node: Self::node(input),
@@ -151,4 +157,14 @@ impl World {
         }));
         self.apply_internal(Command::Shards(ShardCommand::Report { session, reports }));
     }
+}
+
+pub(super) fn options(input: &mut Input<'_>) -> quorate_types::SetOptions {
+    let (bits, mut options) = (input.u8(), quorate_types::SetOptions::default());
+    options.first_primary = (bits & 1 != 0).then(|| World::node(input));
+    options.winner = (bits & 2 != 0).then(|| World::node(input));
+    options.recovers = bits & 4 != 0;
+    options.has_fixed_slots = bits & 8 != 0;
+    options.is_paused = bits & 16 != 0;
+    options
 }

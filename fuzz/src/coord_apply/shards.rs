@@ -61,12 +61,16 @@ impl World {
 }
 
 fn spec(input: &mut Input<'_>) -> ShardSpec {
+    let mut group = World::spec(input);
+    if input.below(4) == 0 {
+        super::replicas::options(input).write_labels(&mut group);
+    }
     ShardSpec {
         replicas: input.count(),
         spread: input.flag().then(|| "zone".to_owned()),
         loads_max: input.count(),
         away_max_ms: input.number(2_000),
-        group: World::spec(input),
+        group,
     }
 }
 

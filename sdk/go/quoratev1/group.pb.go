@@ -878,6 +878,92 @@ func (x *GroupState) GetVacancy() Cause {
 	return Cause_CAUSE_UNSPECIFIED
 }
 
+// The settings of a set of shards that are not about placement or elections. Since 0.5.0.
+//
+// A `GroupSpec` carries them as the labels in brackets, in `prefer`. That is how `CreateShards` takes
+// them, and how programs of 0.4.0 read and change them.
+type SetOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a managed database: the node whose data it begins with (`quorate/first-primary`).
+	FirstPrimary *string `protobuf:"bytes,1,opt,name=first_primary,json=firstPrimary,proto3,oneof" json:"first_primary,omitempty"`
+	// Once all members of a replica set have answered, the newest remaining data are elected
+	// (`quorate/recovers`).
+	Recovers bool `protobuf:"varint,2,opt,name=recovers,proto3" json:"recovers,omitempty"`
+	// Its shards are never split or merged (`quorate/fixed-slots`).
+	HasFixedSlots bool `protobuf:"varint,3,opt,name=has_fixed_slots,json=hasFixedSlots,proto3" json:"has_fixed_slots,omitempty"`
+	// For a managed database: its agents change nothing (`quorate/paused`).
+	IsPaused bool `protobuf:"varint,4,opt,name=is_paused,json=isPaused,proto3" json:"is_paused,omitempty"`
+	// For a managed database: the node whose data is to replace that of all others (`quorate/winner`).
+	Winner        *string `protobuf:"bytes,5,opt,name=winner,proto3,oneof" json:"winner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetOptions) Reset() {
+	*x = SetOptions{}
+	mi := &file_quorate_v1_group_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetOptions) ProtoMessage() {}
+
+func (x *SetOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_group_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetOptions.ProtoReflect.Descriptor instead.
+func (*SetOptions) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_group_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SetOptions) GetFirstPrimary() string {
+	if x != nil && x.FirstPrimary != nil {
+		return *x.FirstPrimary
+	}
+	return ""
+}
+
+func (x *SetOptions) GetRecovers() bool {
+	if x != nil {
+		return x.Recovers
+	}
+	return false
+}
+
+func (x *SetOptions) GetHasFixedSlots() bool {
+	if x != nil {
+		return x.HasFixedSlots
+	}
+	return false
+}
+
+func (x *SetOptions) GetIsPaused() bool {
+	if x != nil {
+		return x.IsPaused
+	}
+	return false
+}
+
+func (x *SetOptions) GetWinner() string {
+	if x != nil && x.Winner != nil {
+		return *x.Winner
+	}
+	return ""
+}
+
 // A group's state and spec.
 type GroupView struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -893,14 +979,16 @@ type GroupView struct {
 	// The group will be deleted once its tenure has ended.
 	Deleting bool `protobuf:"varint,7,opt,name=deleting,proto3" json:"deleting,omitempty"`
 	// How many contenders currently report the holder as faulty.
-	FaultReports  uint32 `protobuf:"varint,8,opt,name=fault_reports,json=faultReports,proto3" json:"fault_reports,omitempty"`
+	FaultReports uint32 `protobuf:"varint,8,opt,name=fault_reports,json=faultReports,proto3" json:"fault_reports,omitempty"`
+	// For a shard: the options of its set, if any is set. `spec` repeats them as labels.
+	Options       *SetOptions `protobuf:"bytes,9,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupView) Reset() {
 	*x = GroupView{}
-	mi := &file_quorate_v1_group_proto_msgTypes[10]
+	mi := &file_quorate_v1_group_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1000,7 @@ func (x *GroupView) String() string {
 func (*GroupView) ProtoMessage() {}
 
 func (x *GroupView) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_group_proto_msgTypes[10]
+	mi := &file_quorate_v1_group_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1013,7 @@ func (x *GroupView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupView.ProtoReflect.Descriptor instead.
 func (*GroupView) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_group_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_group_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GroupView) GetState() *GroupState {
@@ -984,6 +1072,13 @@ func (x *GroupView) GetFaultReports() uint32 {
 	return 0
 }
 
+func (x *GroupView) GetOptions() *SetOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
 type ContenderView struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -996,7 +1091,7 @@ type ContenderView struct {
 
 func (x *ContenderView) Reset() {
 	*x = ContenderView{}
-	mi := &file_quorate_v1_group_proto_msgTypes[11]
+	mi := &file_quorate_v1_group_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1103,7 @@ func (x *ContenderView) String() string {
 func (*ContenderView) ProtoMessage() {}
 
 func (x *ContenderView) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_group_proto_msgTypes[11]
+	mi := &file_quorate_v1_group_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1116,7 @@ func (x *ContenderView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContenderView.ProtoReflect.Descriptor instead.
 func (*ContenderView) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_group_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_group_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ContenderView) GetSession() uint64 {
@@ -1073,7 +1168,7 @@ type NodeView struct {
 
 func (x *NodeView) Reset() {
 	*x = NodeView{}
-	mi := &file_quorate_v1_group_proto_msgTypes[12]
+	mi := &file_quorate_v1_group_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1180,7 @@ func (x *NodeView) String() string {
 func (*NodeView) ProtoMessage() {}
 
 func (x *NodeView) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_group_proto_msgTypes[12]
+	mi := &file_quorate_v1_group_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1193,7 @@ func (x *NodeView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeView.ProtoReflect.Descriptor instead.
 func (*NodeView) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_group_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_group_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *NodeView) GetSpec() *NodeSpec {
@@ -1235,7 +1330,16 @@ const file_quorate_v1_group_proto_rawDesc = "" +
 	"\n" +
 	"\b_sessionB\n" +
 	"\n" +
-	"\b_vacancy\"\xc6\x02\n" +
+	"\b_vacancy\"\xd1\x01\n" +
+	"\n" +
+	"SetOptions\x12(\n" +
+	"\rfirst_primary\x18\x01 \x01(\tH\x00R\ffirstPrimary\x88\x01\x01\x12\x1a\n" +
+	"\brecovers\x18\x02 \x01(\bR\brecovers\x12&\n" +
+	"\x0fhas_fixed_slots\x18\x03 \x01(\bR\rhasFixedSlots\x12\x1b\n" +
+	"\tis_paused\x18\x04 \x01(\bR\bisPaused\x12\x1b\n" +
+	"\x06winner\x18\x05 \x01(\tH\x01R\x06winner\x88\x01\x01B\x10\n" +
+	"\x0e_first_primaryB\t\n" +
+	"\a_winner\"\xf8\x02\n" +
 	"\tGroupView\x12,\n" +
 	"\x05state\x18\x01 \x01(\v2\x16.quorate.v1.GroupStateR\x05state\x12)\n" +
 	"\x04spec\x18\x02 \x01(\v2\x15.quorate.v1.GroupSpecR\x04spec\x12#\n" +
@@ -1246,7 +1350,8 @@ const file_quorate_v1_group_proto_rawDesc = "" +
 	"\tsuccessor\x18\x05 \x01(\tH\x00R\tsuccessor\x88\x01\x01\x12)\n" +
 	"\x10transfer_pending\x18\x06 \x01(\bR\x0ftransferPending\x12\x1a\n" +
 	"\bdeleting\x18\a \x01(\bR\bdeleting\x12#\n" +
-	"\rfault_reports\x18\b \x01(\rR\ffaultReportsB\f\n" +
+	"\rfault_reports\x18\b \x01(\rR\ffaultReports\x120\n" +
+	"\aoptions\x18\t \x01(\v2\x16.quorate.v1.SetOptionsR\aoptionsB\f\n" +
 	"\n" +
 	"_successor\"\xa2\x01\n" +
 	"\rContenderView\x12\x18\n" +
@@ -1291,7 +1396,7 @@ func file_quorate_v1_group_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_group_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_group_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_quorate_v1_group_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_quorate_v1_group_proto_goTypes = []any{
 	(OverduePolicy)(0),            // 0: quorate.v1.OverduePolicy
 	(NodeAdmission)(0),            // 1: quorate.v1.NodeAdmission
@@ -1305,39 +1410,41 @@ var file_quorate_v1_group_proto_goTypes = []any{
 	(*GroupSpec)(nil),             // 9: quorate.v1.GroupSpec
 	(*NodeSpec)(nil),              // 10: quorate.v1.NodeSpec
 	(*GroupState)(nil),            // 11: quorate.v1.GroupState
-	(*GroupView)(nil),             // 12: quorate.v1.GroupView
-	(*ContenderView)(nil),         // 13: quorate.v1.ContenderView
-	(*NodeView)(nil),              // 14: quorate.v1.NodeView
-	nil,                           // 15: quorate.v1.GroupSpec.RequireEntry
-	nil,                           // 16: quorate.v1.NodeSpec.LabelsEntry
-	(Phase)(0),                    // 17: quorate.v1.Phase
-	(*ProposedConfiguration)(nil), // 18: quorate.v1.ProposedConfiguration
-	(Cause)(0),                    // 19: quorate.v1.Cause
+	(*SetOptions)(nil),            // 12: quorate.v1.SetOptions
+	(*GroupView)(nil),             // 13: quorate.v1.GroupView
+	(*ContenderView)(nil),         // 14: quorate.v1.ContenderView
+	(*NodeView)(nil),              // 15: quorate.v1.NodeView
+	nil,                           // 16: quorate.v1.GroupSpec.RequireEntry
+	nil,                           // 17: quorate.v1.NodeSpec.LabelsEntry
+	(Phase)(0),                    // 18: quorate.v1.Phase
+	(*ProposedConfiguration)(nil), // 19: quorate.v1.ProposedConfiguration
+	(Cause)(0),                    // 20: quorate.v1.Cause
 }
 var file_quorate_v1_group_proto_depIdxs = []int32{
 	3,  // 0: quorate.v1.ElectionPolicy.priority:type_name -> quorate.v1.PriorityPolicy
 	4,  // 1: quorate.v1.ElectionPolicy.freshest:type_name -> quorate.v1.FreshestPolicy
 	7,  // 2: quorate.v1.DeposeQuorum.off:type_name -> quorate.v1.DeposeOff
 	8,  // 3: quorate.v1.DeposeQuorum.majority:type_name -> quorate.v1.DeposeMajority
-	15, // 4: quorate.v1.GroupSpec.require:type_name -> quorate.v1.GroupSpec.RequireEntry
+	16, // 4: quorate.v1.GroupSpec.require:type_name -> quorate.v1.GroupSpec.RequireEntry
 	5,  // 5: quorate.v1.GroupSpec.prefer:type_name -> quorate.v1.Label
 	2,  // 6: quorate.v1.GroupSpec.policy:type_name -> quorate.v1.ElectionPolicy
 	0,  // 7: quorate.v1.GroupSpec.handover_overdue:type_name -> quorate.v1.OverduePolicy
 	6,  // 8: quorate.v1.GroupSpec.depose_quorum:type_name -> quorate.v1.DeposeQuorum
-	16, // 9: quorate.v1.NodeSpec.labels:type_name -> quorate.v1.NodeSpec.LabelsEntry
-	17, // 10: quorate.v1.GroupState.phase:type_name -> quorate.v1.Phase
-	18, // 11: quorate.v1.GroupState.configuration:type_name -> quorate.v1.ProposedConfiguration
-	19, // 12: quorate.v1.GroupState.vacancy:type_name -> quorate.v1.Cause
+	17, // 9: quorate.v1.NodeSpec.labels:type_name -> quorate.v1.NodeSpec.LabelsEntry
+	18, // 10: quorate.v1.GroupState.phase:type_name -> quorate.v1.Phase
+	19, // 11: quorate.v1.GroupState.configuration:type_name -> quorate.v1.ProposedConfiguration
+	20, // 12: quorate.v1.GroupState.vacancy:type_name -> quorate.v1.Cause
 	11, // 13: quorate.v1.GroupView.state:type_name -> quorate.v1.GroupState
 	9,  // 14: quorate.v1.GroupView.spec:type_name -> quorate.v1.GroupSpec
-	18, // 15: quorate.v1.ContenderView.configuration:type_name -> quorate.v1.ProposedConfiguration
-	10, // 16: quorate.v1.NodeView.spec:type_name -> quorate.v1.NodeSpec
-	1,  // 17: quorate.v1.NodeView.admission:type_name -> quorate.v1.NodeAdmission
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	12, // 15: quorate.v1.GroupView.options:type_name -> quorate.v1.SetOptions
+	19, // 16: quorate.v1.ContenderView.configuration:type_name -> quorate.v1.ProposedConfiguration
+	10, // 17: quorate.v1.NodeView.spec:type_name -> quorate.v1.NodeSpec
+	1,  // 18: quorate.v1.NodeView.admission:type_name -> quorate.v1.NodeAdmission
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_group_proto_init() }
@@ -1359,14 +1466,15 @@ func file_quorate_v1_group_proto_init() {
 	file_quorate_v1_group_proto_msgTypes[7].OneofWrappers = []any{}
 	file_quorate_v1_group_proto_msgTypes[9].OneofWrappers = []any{}
 	file_quorate_v1_group_proto_msgTypes[10].OneofWrappers = []any{}
-	file_quorate_v1_group_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorate_v1_group_proto_msgTypes[11].OneofWrappers = []any{}
+	file_quorate_v1_group_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_group_proto_rawDesc), len(file_quorate_v1_group_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4579,6 +4579,75 @@ func (x *ResizeSetRequest) GetReplicas() uint32 {
 	return 0
 }
 
+type UpdateSetOptionsRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Mutation *Mutation              `protobuf:"bytes,1,opt,name=mutation,proto3" json:"mutation,omitempty"`
+	Set      string                 `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`
+	Options  *SetOptions            `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
+	// The `spec_revision` of the shard `SET/0000`, which also rises with each change of the options.
+	Expected      *uint64 `protobuf:"varint,4,opt,name=expected,proto3,oneof" json:"expected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateSetOptionsRequest) Reset() {
+	*x = UpdateSetOptionsRequest{}
+	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateSetOptionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateSetOptionsRequest) ProtoMessage() {}
+
+func (x *UpdateSetOptionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateSetOptionsRequest.ProtoReflect.Descriptor instead.
+func (*UpdateSetOptionsRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *UpdateSetOptionsRequest) GetMutation() *Mutation {
+	if x != nil {
+		return x.Mutation
+	}
+	return nil
+}
+
+func (x *UpdateSetOptionsRequest) GetSet() string {
+	if x != nil {
+		return x.Set
+	}
+	return ""
+}
+
+func (x *UpdateSetOptionsRequest) GetOptions() *SetOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *UpdateSetOptionsRequest) GetExpected() uint64 {
+	if x != nil && x.Expected != nil {
+		return *x.Expected
+	}
+	return 0
+}
+
 type ReleaseNameRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Mutation      *Mutation              `protobuf:"bytes,1,opt,name=mutation,proto3" json:"mutation,omitempty"`
@@ -4589,7 +4658,7 @@ type ReleaseNameRequest struct {
 
 func (x *ReleaseNameRequest) Reset() {
 	*x = ReleaseNameRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	mi := &file_quorate_v1_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +4670,7 @@ func (x *ReleaseNameRequest) String() string {
 func (*ReleaseNameRequest) ProtoMessage() {}
 
 func (x *ReleaseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[66]
+	mi := &file_quorate_v1_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +4683,7 @@ func (x *ReleaseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseNameRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseNameRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{66}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReleaseNameRequest) GetMutation() *Mutation {
@@ -4640,7 +4709,7 @@ type GetOverloadRequest struct {
 
 func (x *GetOverloadRequest) Reset() {
 	*x = GetOverloadRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[67]
+	mi := &file_quorate_v1_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4652,7 +4721,7 @@ func (x *GetOverloadRequest) String() string {
 func (*GetOverloadRequest) ProtoMessage() {}
 
 func (x *GetOverloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[67]
+	mi := &file_quorate_v1_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4665,7 +4734,7 @@ func (x *GetOverloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOverloadRequest.ProtoReflect.Descriptor instead.
 func (*GetOverloadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{67}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetOverloadRequest) GetFreshness() *Freshness {
@@ -4689,7 +4758,7 @@ type GetOverloadReply struct {
 
 func (x *GetOverloadReply) Reset() {
 	*x = GetOverloadReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[68]
+	mi := &file_quorate_v1_service_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4701,7 +4770,7 @@ func (x *GetOverloadReply) String() string {
 func (*GetOverloadReply) ProtoMessage() {}
 
 func (x *GetOverloadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[68]
+	mi := &file_quorate_v1_service_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4714,7 +4783,7 @@ func (x *GetOverloadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOverloadReply.ProtoReflect.Descriptor instead.
 func (*GetOverloadReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{68}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetOverloadReply) GetMode() ClusterMode {
@@ -4756,7 +4825,7 @@ type PinModeRequest struct {
 
 func (x *PinModeRequest) Reset() {
 	*x = PinModeRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[69]
+	mi := &file_quorate_v1_service_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4768,7 +4837,7 @@ func (x *PinModeRequest) String() string {
 func (*PinModeRequest) ProtoMessage() {}
 
 func (x *PinModeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[69]
+	mi := &file_quorate_v1_service_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4781,7 +4850,7 @@ func (x *PinModeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinModeRequest.ProtoReflect.Descriptor instead.
 func (*PinModeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{69}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PinModeRequest) GetMutation() *Mutation {
@@ -4810,7 +4879,7 @@ type LimitRateRequest struct {
 
 func (x *LimitRateRequest) Reset() {
 	*x = LimitRateRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[70]
+	mi := &file_quorate_v1_service_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4822,7 +4891,7 @@ func (x *LimitRateRequest) String() string {
 func (*LimitRateRequest) ProtoMessage() {}
 
 func (x *LimitRateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[70]
+	mi := &file_quorate_v1_service_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4835,7 +4904,7 @@ func (x *LimitRateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitRateRequest.ProtoReflect.Descriptor instead.
 func (*LimitRateRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{70}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LimitRateRequest) GetMutation() *Mutation {
@@ -4870,7 +4939,7 @@ type ListDivergencesRequest struct {
 
 func (x *ListDivergencesRequest) Reset() {
 	*x = ListDivergencesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[71]
+	mi := &file_quorate_v1_service_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +4951,7 @@ func (x *ListDivergencesRequest) String() string {
 func (*ListDivergencesRequest) ProtoMessage() {}
 
 func (x *ListDivergencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[71]
+	mi := &file_quorate_v1_service_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +4964,7 @@ func (x *ListDivergencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDivergencesRequest.ProtoReflect.Descriptor instead.
 func (*ListDivergencesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{71}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListDivergencesRequest) GetFreshness() *Freshness {
@@ -4921,7 +4990,7 @@ type ListDivergencesReply struct {
 
 func (x *ListDivergencesReply) Reset() {
 	*x = ListDivergencesReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[72]
+	mi := &file_quorate_v1_service_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5002,7 @@ func (x *ListDivergencesReply) String() string {
 func (*ListDivergencesReply) ProtoMessage() {}
 
 func (x *ListDivergencesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[72]
+	mi := &file_quorate_v1_service_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5015,7 @@ func (x *ListDivergencesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDivergencesReply.ProtoReflect.Descriptor instead.
 func (*ListDivergencesReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{72}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListDivergencesReply) GetDivergences() []*Divergence {
@@ -4966,7 +5035,7 @@ type ReportTailRequest struct {
 
 func (x *ReportTailRequest) Reset() {
 	*x = ReportTailRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[73]
+	mi := &file_quorate_v1_service_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5047,7 @@ func (x *ReportTailRequest) String() string {
 func (*ReportTailRequest) ProtoMessage() {}
 
 func (x *ReportTailRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[73]
+	mi := &file_quorate_v1_service_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4991,7 +5060,7 @@ func (x *ReportTailRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportTailRequest.ProtoReflect.Descriptor instead.
 func (*ReportTailRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{73}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReportTailRequest) GetMutation() *Mutation {
@@ -5021,7 +5090,7 @@ type SteerDivergenceRequest struct {
 
 func (x *SteerDivergenceRequest) Reset() {
 	*x = SteerDivergenceRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[74]
+	mi := &file_quorate_v1_service_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5033,7 +5102,7 @@ func (x *SteerDivergenceRequest) String() string {
 func (*SteerDivergenceRequest) ProtoMessage() {}
 
 func (x *SteerDivergenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[74]
+	mi := &file_quorate_v1_service_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5046,7 +5115,7 @@ func (x *SteerDivergenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerDivergenceRequest.ProtoReflect.Descriptor instead.
 func (*SteerDivergenceRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{74}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SteerDivergenceRequest) GetMutation() *Mutation {
@@ -5088,7 +5157,7 @@ type StartPacedOperationRequest struct {
 
 func (x *StartPacedOperationRequest) Reset() {
 	*x = StartPacedOperationRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[75]
+	mi := &file_quorate_v1_service_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5100,7 +5169,7 @@ func (x *StartPacedOperationRequest) String() string {
 func (*StartPacedOperationRequest) ProtoMessage() {}
 
 func (x *StartPacedOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[75]
+	mi := &file_quorate_v1_service_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5113,7 +5182,7 @@ func (x *StartPacedOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartPacedOperationRequest.ProtoReflect.Descriptor instead.
 func (*StartPacedOperationRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{75}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StartPacedOperationRequest) GetMutation() *Mutation {
@@ -5150,7 +5219,7 @@ type DescribeOperationsReply struct {
 
 func (x *DescribeOperationsReply) Reset() {
 	*x = DescribeOperationsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[76]
+	mi := &file_quorate_v1_service_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5231,7 @@ func (x *DescribeOperationsReply) String() string {
 func (*DescribeOperationsReply) ProtoMessage() {}
 
 func (x *DescribeOperationsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[76]
+	mi := &file_quorate_v1_service_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5244,7 @@ func (x *DescribeOperationsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeOperationsReply.ProtoReflect.Descriptor instead.
 func (*DescribeOperationsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{76}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *DescribeOperationsReply) GetRevision() uint64 {
@@ -5216,7 +5285,7 @@ type CancelOperationRequest struct {
 
 func (x *CancelOperationRequest) Reset() {
 	*x = CancelOperationRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[77]
+	mi := &file_quorate_v1_service_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5297,7 @@ func (x *CancelOperationRequest) String() string {
 func (*CancelOperationRequest) ProtoMessage() {}
 
 func (x *CancelOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[77]
+	mi := &file_quorate_v1_service_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5310,7 @@ func (x *CancelOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelOperationRequest.ProtoReflect.Descriptor instead.
 func (*CancelOperationRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{77}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CancelOperationRequest) GetMutation() *Mutation {
@@ -5269,7 +5338,7 @@ type ExcludeNodeRequest struct {
 
 func (x *ExcludeNodeRequest) Reset() {
 	*x = ExcludeNodeRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[78]
+	mi := &file_quorate_v1_service_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5350,7 @@ func (x *ExcludeNodeRequest) String() string {
 func (*ExcludeNodeRequest) ProtoMessage() {}
 
 func (x *ExcludeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[78]
+	mi := &file_quorate_v1_service_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5363,7 @@ func (x *ExcludeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcludeNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExcludeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{78}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExcludeNodeRequest) GetMutation() *Mutation {
@@ -5328,7 +5397,7 @@ type ForgetAgentRequest struct {
 
 func (x *ForgetAgentRequest) Reset() {
 	*x = ForgetAgentRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[79]
+	mi := &file_quorate_v1_service_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5340,7 +5409,7 @@ func (x *ForgetAgentRequest) String() string {
 func (*ForgetAgentRequest) ProtoMessage() {}
 
 func (x *ForgetAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[79]
+	mi := &file_quorate_v1_service_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5353,7 +5422,7 @@ func (x *ForgetAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetAgentRequest.ProtoReflect.Descriptor instead.
 func (*ForgetAgentRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{79}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ForgetAgentRequest) GetMutation() *Mutation {
@@ -5379,7 +5448,7 @@ type ListNodePrefixesRequest struct {
 
 func (x *ListNodePrefixesRequest) Reset() {
 	*x = ListNodePrefixesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[80]
+	mi := &file_quorate_v1_service_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5391,7 +5460,7 @@ func (x *ListNodePrefixesRequest) String() string {
 func (*ListNodePrefixesRequest) ProtoMessage() {}
 
 func (x *ListNodePrefixesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[80]
+	mi := &file_quorate_v1_service_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5404,7 +5473,7 @@ func (x *ListNodePrefixesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodePrefixesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodePrefixesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{80}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListNodePrefixesRequest) GetNode() string {
@@ -5423,7 +5492,7 @@ type ListNodePrefixesReply struct {
 
 func (x *ListNodePrefixesReply) Reset() {
 	*x = ListNodePrefixesReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[81]
+	mi := &file_quorate_v1_service_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5435,7 +5504,7 @@ func (x *ListNodePrefixesReply) String() string {
 func (*ListNodePrefixesReply) ProtoMessage() {}
 
 func (x *ListNodePrefixesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[81]
+	mi := &file_quorate_v1_service_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5448,7 +5517,7 @@ func (x *ListNodePrefixesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodePrefixesReply.ProtoReflect.Descriptor instead.
 func (*ListNodePrefixesReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{81}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListNodePrefixesReply) GetPrefixes() []string {
@@ -5467,7 +5536,7 @@ type ListSetAgentsRequest struct {
 
 func (x *ListSetAgentsRequest) Reset() {
 	*x = ListSetAgentsRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[82]
+	mi := &file_quorate_v1_service_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5548,7 @@ func (x *ListSetAgentsRequest) String() string {
 func (*ListSetAgentsRequest) ProtoMessage() {}
 
 func (x *ListSetAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[82]
+	mi := &file_quorate_v1_service_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5561,7 @@ func (x *ListSetAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSetAgentsRequest.ProtoReflect.Descriptor instead.
 func (*ListSetAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{82}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListSetAgentsRequest) GetSet() string {
@@ -5511,7 +5580,7 @@ type ListSetAgentsReply struct {
 
 func (x *ListSetAgentsReply) Reset() {
 	*x = ListSetAgentsReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[83]
+	mi := &file_quorate_v1_service_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +5592,7 @@ func (x *ListSetAgentsReply) String() string {
 func (*ListSetAgentsReply) ProtoMessage() {}
 
 func (x *ListSetAgentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[83]
+	mi := &file_quorate_v1_service_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +5605,7 @@ func (x *ListSetAgentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSetAgentsReply.ProtoReflect.Descriptor instead.
 func (*ListSetAgentsReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{83}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListSetAgentsReply) GetAgents() []*AgentDetail {
@@ -5563,7 +5632,7 @@ type OfferAgentRequest struct {
 
 func (x *OfferAgentRequest) Reset() {
 	*x = OfferAgentRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[84]
+	mi := &file_quorate_v1_service_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5644,7 @@ func (x *OfferAgentRequest) String() string {
 func (*OfferAgentRequest) ProtoMessage() {}
 
 func (x *OfferAgentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[84]
+	mi := &file_quorate_v1_service_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5657,7 @@ func (x *OfferAgentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferAgentRequest.ProtoReflect.Descriptor instead.
 func (*OfferAgentRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{84}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *OfferAgentRequest) GetMutation() *Mutation {
@@ -5650,7 +5719,7 @@ type TakeOrdersReply struct {
 
 func (x *TakeOrdersReply) Reset() {
 	*x = TakeOrdersReply{}
-	mi := &file_quorate_v1_service_proto_msgTypes[85]
+	mi := &file_quorate_v1_service_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5662,7 +5731,7 @@ func (x *TakeOrdersReply) String() string {
 func (*TakeOrdersReply) ProtoMessage() {}
 
 func (x *TakeOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[85]
+	mi := &file_quorate_v1_service_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5675,7 +5744,7 @@ func (x *TakeOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeOrdersReply.ProtoReflect.Descriptor instead.
 func (*TakeOrdersReply) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{85}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TakeOrdersReply) GetOrders() []*AgentOrder {
@@ -5721,7 +5790,7 @@ type EndStepRequest struct {
 
 func (x *EndStepRequest) Reset() {
 	*x = EndStepRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[86]
+	mi := &file_quorate_v1_service_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5802,7 @@ func (x *EndStepRequest) String() string {
 func (*EndStepRequest) ProtoMessage() {}
 
 func (x *EndStepRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[86]
+	mi := &file_quorate_v1_service_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5815,7 @@ func (x *EndStepRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndStepRequest.ProtoReflect.Descriptor instead.
 func (*EndStepRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{86}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *EndStepRequest) GetMutation() *Mutation {
@@ -5873,7 +5942,7 @@ type ImportZnodesRequest struct {
 
 func (x *ImportZnodesRequest) Reset() {
 	*x = ImportZnodesRequest{}
-	mi := &file_quorate_v1_service_proto_msgTypes[87]
+	mi := &file_quorate_v1_service_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +5954,7 @@ func (x *ImportZnodesRequest) String() string {
 func (*ImportZnodesRequest) ProtoMessage() {}
 
 func (x *ImportZnodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_service_proto_msgTypes[87]
+	mi := &file_quorate_v1_service_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5898,7 +5967,7 @@ func (x *ImportZnodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportZnodesRequest.ProtoReflect.Descriptor instead.
 func (*ImportZnodesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_service_proto_rawDescGZIP(), []int{87}
+	return file_quorate_v1_service_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ImportZnodesRequest) GetMutation() *Mutation {
@@ -6248,7 +6317,13 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\x03set\x18\x02 \x01(\tR\x03set\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x19\n" +
 	"\bis_added\x18\x04 \x01(\bR\aisAdded\x12\x1a\n" +
-	"\breplicas\x18\x05 \x01(\rR\breplicas\"Z\n" +
+	"\breplicas\x18\x05 \x01(\rR\breplicas\"\xbd\x01\n" +
+	"\x17UpdateSetOptionsRequest\x120\n" +
+	"\bmutation\x18\x01 \x01(\v2\x14.quorate.v1.MutationR\bmutation\x12\x10\n" +
+	"\x03set\x18\x02 \x01(\tR\x03set\x120\n" +
+	"\aoptions\x18\x03 \x01(\v2\x16.quorate.v1.SetOptionsR\aoptions\x12\x1f\n" +
+	"\bexpected\x18\x04 \x01(\x04H\x00R\bexpected\x88\x01\x01B\v\n" +
+	"\t_expected\"Z\n" +
 	"\x12ReleaseNameRequest\x120\n" +
 	"\bmutation\x18\x01 \x01(\v2\x14.quorate.v1.MutationR\bmutation\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"I\n" +
@@ -6346,7 +6421,7 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\vClusterMode\x12\x1c\n" +
 	"\x18CLUSTER_MODE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13CLUSTER_MODE_NORMAL\x10\x01\x12\x19\n" +
-	"\x15CLUSTER_MODE_DEGRADED\x10\x022\xb7(\n" +
+	"\x15CLUSTER_MODE_DEGRADED\x10\x022\x8b)\n" +
 	"\aQuorate\x124\n" +
 	"\x04Node\x12\x12.quorate.v1.NodeUp\x1a\x14.quorate.v1.NodeDown(\x010\x01\x12J\n" +
 	"\fCreateGroups\x12\x1f.quorate.v1.CreateGroupsRequest\x1a\x19.quorate.v1.MutationReply\x12H\n" +
@@ -6404,7 +6479,8 @@ const file_quorate_v1_service_proto_rawDesc = "" +
 	"\vListBlocked\x12\x1e.quorate.v1.ListBlockedRequest\x1a\x1c.quorate.v1.ListBlockedReply\x12G\n" +
 	"\n" +
 	"AcceptLoss\x12\x1d.quorate.v1.AcceptLossRequest\x1a\x1a.quorate.v1.RebalanceReply\x12D\n" +
-	"\tResizeSet\x12\x1c.quorate.v1.ResizeSetRequest\x1a\x19.quorate.v1.MutationReply\x12H\n" +
+	"\tResizeSet\x12\x1c.quorate.v1.ResizeSetRequest\x1a\x19.quorate.v1.MutationReply\x12R\n" +
+	"\x10UpdateSetOptions\x12#.quorate.v1.UpdateSetOptionsRequest\x1a\x19.quorate.v1.MutationReply\x12H\n" +
 	"\vReleaseName\x12\x1e.quorate.v1.ReleaseNameRequest\x1a\x19.quorate.v1.MutationReply\x12K\n" +
 	"\vGetOverload\x12\x1e.quorate.v1.GetOverloadRequest\x1a\x1c.quorate.v1.GetOverloadReply\x12@\n" +
 	"\aPinMode\x12\x1a.quorate.v1.PinModeRequest\x1a\x19.quorate.v1.MutationReply\x12D\n" +
@@ -6445,7 +6521,7 @@ func file_quorate_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_quorate_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_quorate_v1_service_proto_goTypes = []any{
 	(ClusterMode)(0),                   // 0: quorate.v1.ClusterMode
 	(*Mutation)(nil),                   // 1: quorate.v1.Mutation
@@ -6514,130 +6590,132 @@ var file_quorate_v1_service_proto_goTypes = []any{
 	(*ListBlockedReply)(nil),           // 64: quorate.v1.ListBlockedReply
 	(*AcceptLossRequest)(nil),          // 65: quorate.v1.AcceptLossRequest
 	(*ResizeSetRequest)(nil),           // 66: quorate.v1.ResizeSetRequest
-	(*ReleaseNameRequest)(nil),         // 67: quorate.v1.ReleaseNameRequest
-	(*GetOverloadRequest)(nil),         // 68: quorate.v1.GetOverloadRequest
-	(*GetOverloadReply)(nil),           // 69: quorate.v1.GetOverloadReply
-	(*PinModeRequest)(nil),             // 70: quorate.v1.PinModeRequest
-	(*LimitRateRequest)(nil),           // 71: quorate.v1.LimitRateRequest
-	(*ListDivergencesRequest)(nil),     // 72: quorate.v1.ListDivergencesRequest
-	(*ListDivergencesReply)(nil),       // 73: quorate.v1.ListDivergencesReply
-	(*ReportTailRequest)(nil),          // 74: quorate.v1.ReportTailRequest
-	(*SteerDivergenceRequest)(nil),     // 75: quorate.v1.SteerDivergenceRequest
-	(*StartPacedOperationRequest)(nil), // 76: quorate.v1.StartPacedOperationRequest
-	(*DescribeOperationsReply)(nil),    // 77: quorate.v1.DescribeOperationsReply
-	(*CancelOperationRequest)(nil),     // 78: quorate.v1.CancelOperationRequest
-	(*ExcludeNodeRequest)(nil),         // 79: quorate.v1.ExcludeNodeRequest
-	(*ForgetAgentRequest)(nil),         // 80: quorate.v1.ForgetAgentRequest
-	(*ListNodePrefixesRequest)(nil),    // 81: quorate.v1.ListNodePrefixesRequest
-	(*ListNodePrefixesReply)(nil),      // 82: quorate.v1.ListNodePrefixesReply
-	(*ListSetAgentsRequest)(nil),       // 83: quorate.v1.ListSetAgentsRequest
-	(*ListSetAgentsReply)(nil),         // 84: quorate.v1.ListSetAgentsReply
-	(*OfferAgentRequest)(nil),          // 85: quorate.v1.OfferAgentRequest
-	(*TakeOrdersReply)(nil),            // 86: quorate.v1.TakeOrdersReply
-	(*EndStepRequest)(nil),             // 87: quorate.v1.EndStepRequest
-	(*ImportZnodesRequest)(nil),        // 88: quorate.v1.ImportZnodesRequest
-	nil,                                // 89: quorate.v1.HostShardsRequest.LoadsEntry
-	nil,                                // 90: quorate.v1.GetOverloadReply.RateLimitsEntry
-	(*GroupSpec)(nil),                  // 91: quorate.v1.GroupSpec
-	(*GroupView)(nil),                  // 92: quorate.v1.GroupView
-	(*ContenderView)(nil),              // 93: quorate.v1.ContenderView
-	(*GroupState)(nil),                 // 94: quorate.v1.GroupState
-	(*FaultReport)(nil),                // 95: quorate.v1.FaultReport
-	(Cause)(0),                         // 96: quorate.v1.Cause
-	(*NodeView)(nil),                   // 97: quorate.v1.NodeView
-	(NodeAdmission)(0),                 // 98: quorate.v1.NodeAdmission
-	(*UserRole)(nil),                   // 99: quorate.v1.UserRole
-	(*ApprovalRule)(nil),               // 100: quorate.v1.ApprovalRule
-	(*WaitingChange)(nil),              // 101: quorate.v1.WaitingChange
-	(*Override)(nil),                   // 102: quorate.v1.Override
-	(*OperationPlan)(nil),              // 103: quorate.v1.OperationPlan
-	(*SessionKey)(nil),                 // 104: quorate.v1.SessionKey
-	(*ShardSpec)(nil),                  // 105: quorate.v1.ShardSpec
-	(*ShardOrder)(nil),                 // 106: quorate.v1.ShardOrder
-	(*ShardSetView)(nil),               // 107: quorate.v1.ShardSetView
-	(*ShardHostView)(nil),              // 108: quorate.v1.ShardHostView
-	(*ShardView)(nil),                  // 109: quorate.v1.ShardView
-	(*ShardMove)(nil),                  // 110: quorate.v1.ShardMove
-	(*HostedShard)(nil),                // 111: quorate.v1.HostedShard
-	(*ShardKey)(nil),                   // 112: quorate.v1.ShardKey
-	(*ReplicaReport)(nil),              // 113: quorate.v1.ReplicaReport
-	(*ItemRefusal)(nil),                // 114: quorate.v1.ItemRefusal
-	(*SetHealth)(nil),                  // 115: quorate.v1.SetHealth
-	(*BlockedGroup)(nil),               // 116: quorate.v1.BlockedGroup
-	(*Divergence)(nil),                 // 117: quorate.v1.Divergence
-	(*TailReport)(nil),                 // 118: quorate.v1.TailReport
-	(DivergenceOrder)(0),               // 119: quorate.v1.DivergenceOrder
-	(*OperationPacing)(nil),            // 120: quorate.v1.OperationPacing
-	(*OperationDetail)(nil),            // 121: quorate.v1.OperationDetail
-	(*AgentDetail)(nil),                // 122: quorate.v1.AgentDetail
-	(*AgentView)(nil),                  // 123: quorate.v1.AgentView
-	(*NodeHealth)(nil),                 // 124: quorate.v1.NodeHealth
-	(*AgentOrder)(nil),                 // 125: quorate.v1.AgentOrder
-	(*Znode)(nil),                      // 126: quorate.v1.Znode
-	(*NodeUp)(nil),                     // 127: quorate.v1.NodeUp
-	(*WatchGroupsRequest)(nil),         // 128: quorate.v1.WatchGroupsRequest
-	(*StatusRequest)(nil),              // 129: quorate.v1.StatusRequest
-	(*ListWarningsRequest)(nil),        // 130: quorate.v1.ListWarningsRequest
-	(*GetHistoryRequest)(nil),          // 131: quorate.v1.GetHistoryRequest
-	(*ReportLagRequest)(nil),           // 132: quorate.v1.ReportLagRequest
-	(*TransferLeaderRequest)(nil),      // 133: quorate.v1.TransferLeaderRequest
-	(*ChangeMembersRequest)(nil),       // 134: quorate.v1.ChangeMembersRequest
-	(*ContractRequest)(nil),            // 135: quorate.v1.ContractRequest
-	(*TreeStatusRequest)(nil),          // 136: quorate.v1.TreeStatusRequest
-	(*ListTreeSessionsRequest)(nil),    // 137: quorate.v1.ListTreeSessionsRequest
-	(*ListZnodesRequest)(nil),          // 138: quorate.v1.ListZnodesRequest
-	(*NodeDown)(nil),                   // 139: quorate.v1.NodeDown
-	(*WatchItem)(nil),                  // 140: quorate.v1.WatchItem
-	(*StatusReply)(nil),                // 141: quorate.v1.StatusReply
-	(*ListWarningsReply)(nil),          // 142: quorate.v1.ListWarningsReply
-	(*GetHistoryReply)(nil),            // 143: quorate.v1.GetHistoryReply
-	(*TransferLeaderReply)(nil),        // 144: quorate.v1.TransferLeaderReply
-	(*ChangeMembersReply)(nil),         // 145: quorate.v1.ChangeMembersReply
-	(*ContractReply)(nil),              // 146: quorate.v1.ContractReply
-	(*RouteUpdate)(nil),                // 147: quorate.v1.RouteUpdate
-	(*TreeStatusReply)(nil),            // 148: quorate.v1.TreeStatusReply
-	(*ListTreeSessionsReply)(nil),      // 149: quorate.v1.ListTreeSessionsReply
-	(*ListZnodesReply)(nil),            // 150: quorate.v1.ListZnodesReply
+	(*UpdateSetOptionsRequest)(nil),    // 67: quorate.v1.UpdateSetOptionsRequest
+	(*ReleaseNameRequest)(nil),         // 68: quorate.v1.ReleaseNameRequest
+	(*GetOverloadRequest)(nil),         // 69: quorate.v1.GetOverloadRequest
+	(*GetOverloadReply)(nil),           // 70: quorate.v1.GetOverloadReply
+	(*PinModeRequest)(nil),             // 71: quorate.v1.PinModeRequest
+	(*LimitRateRequest)(nil),           // 72: quorate.v1.LimitRateRequest
+	(*ListDivergencesRequest)(nil),     // 73: quorate.v1.ListDivergencesRequest
+	(*ListDivergencesReply)(nil),       // 74: quorate.v1.ListDivergencesReply
+	(*ReportTailRequest)(nil),          // 75: quorate.v1.ReportTailRequest
+	(*SteerDivergenceRequest)(nil),     // 76: quorate.v1.SteerDivergenceRequest
+	(*StartPacedOperationRequest)(nil), // 77: quorate.v1.StartPacedOperationRequest
+	(*DescribeOperationsReply)(nil),    // 78: quorate.v1.DescribeOperationsReply
+	(*CancelOperationRequest)(nil),     // 79: quorate.v1.CancelOperationRequest
+	(*ExcludeNodeRequest)(nil),         // 80: quorate.v1.ExcludeNodeRequest
+	(*ForgetAgentRequest)(nil),         // 81: quorate.v1.ForgetAgentRequest
+	(*ListNodePrefixesRequest)(nil),    // 82: quorate.v1.ListNodePrefixesRequest
+	(*ListNodePrefixesReply)(nil),      // 83: quorate.v1.ListNodePrefixesReply
+	(*ListSetAgentsRequest)(nil),       // 84: quorate.v1.ListSetAgentsRequest
+	(*ListSetAgentsReply)(nil),         // 85: quorate.v1.ListSetAgentsReply
+	(*OfferAgentRequest)(nil),          // 86: quorate.v1.OfferAgentRequest
+	(*TakeOrdersReply)(nil),            // 87: quorate.v1.TakeOrdersReply
+	(*EndStepRequest)(nil),             // 88: quorate.v1.EndStepRequest
+	(*ImportZnodesRequest)(nil),        // 89: quorate.v1.ImportZnodesRequest
+	nil,                                // 90: quorate.v1.HostShardsRequest.LoadsEntry
+	nil,                                // 91: quorate.v1.GetOverloadReply.RateLimitsEntry
+	(*GroupSpec)(nil),                  // 92: quorate.v1.GroupSpec
+	(*GroupView)(nil),                  // 93: quorate.v1.GroupView
+	(*ContenderView)(nil),              // 94: quorate.v1.ContenderView
+	(*GroupState)(nil),                 // 95: quorate.v1.GroupState
+	(*FaultReport)(nil),                // 96: quorate.v1.FaultReport
+	(Cause)(0),                         // 97: quorate.v1.Cause
+	(*NodeView)(nil),                   // 98: quorate.v1.NodeView
+	(NodeAdmission)(0),                 // 99: quorate.v1.NodeAdmission
+	(*UserRole)(nil),                   // 100: quorate.v1.UserRole
+	(*ApprovalRule)(nil),               // 101: quorate.v1.ApprovalRule
+	(*WaitingChange)(nil),              // 102: quorate.v1.WaitingChange
+	(*Override)(nil),                   // 103: quorate.v1.Override
+	(*OperationPlan)(nil),              // 104: quorate.v1.OperationPlan
+	(*SessionKey)(nil),                 // 105: quorate.v1.SessionKey
+	(*ShardSpec)(nil),                  // 106: quorate.v1.ShardSpec
+	(*ShardOrder)(nil),                 // 107: quorate.v1.ShardOrder
+	(*ShardSetView)(nil),               // 108: quorate.v1.ShardSetView
+	(*ShardHostView)(nil),              // 109: quorate.v1.ShardHostView
+	(*ShardView)(nil),                  // 110: quorate.v1.ShardView
+	(*ShardMove)(nil),                  // 111: quorate.v1.ShardMove
+	(*HostedShard)(nil),                // 112: quorate.v1.HostedShard
+	(*ShardKey)(nil),                   // 113: quorate.v1.ShardKey
+	(*ReplicaReport)(nil),              // 114: quorate.v1.ReplicaReport
+	(*ItemRefusal)(nil),                // 115: quorate.v1.ItemRefusal
+	(*SetHealth)(nil),                  // 116: quorate.v1.SetHealth
+	(*BlockedGroup)(nil),               // 117: quorate.v1.BlockedGroup
+	(*SetOptions)(nil),                 // 118: quorate.v1.SetOptions
+	(*Divergence)(nil),                 // 119: quorate.v1.Divergence
+	(*TailReport)(nil),                 // 120: quorate.v1.TailReport
+	(DivergenceOrder)(0),               // 121: quorate.v1.DivergenceOrder
+	(*OperationPacing)(nil),            // 122: quorate.v1.OperationPacing
+	(*OperationDetail)(nil),            // 123: quorate.v1.OperationDetail
+	(*AgentDetail)(nil),                // 124: quorate.v1.AgentDetail
+	(*AgentView)(nil),                  // 125: quorate.v1.AgentView
+	(*NodeHealth)(nil),                 // 126: quorate.v1.NodeHealth
+	(*AgentOrder)(nil),                 // 127: quorate.v1.AgentOrder
+	(*Znode)(nil),                      // 128: quorate.v1.Znode
+	(*NodeUp)(nil),                     // 129: quorate.v1.NodeUp
+	(*WatchGroupsRequest)(nil),         // 130: quorate.v1.WatchGroupsRequest
+	(*StatusRequest)(nil),              // 131: quorate.v1.StatusRequest
+	(*ListWarningsRequest)(nil),        // 132: quorate.v1.ListWarningsRequest
+	(*GetHistoryRequest)(nil),          // 133: quorate.v1.GetHistoryRequest
+	(*ReportLagRequest)(nil),           // 134: quorate.v1.ReportLagRequest
+	(*TransferLeaderRequest)(nil),      // 135: quorate.v1.TransferLeaderRequest
+	(*ChangeMembersRequest)(nil),       // 136: quorate.v1.ChangeMembersRequest
+	(*ContractRequest)(nil),            // 137: quorate.v1.ContractRequest
+	(*TreeStatusRequest)(nil),          // 138: quorate.v1.TreeStatusRequest
+	(*ListTreeSessionsRequest)(nil),    // 139: quorate.v1.ListTreeSessionsRequest
+	(*ListZnodesRequest)(nil),          // 140: quorate.v1.ListZnodesRequest
+	(*NodeDown)(nil),                   // 141: quorate.v1.NodeDown
+	(*WatchItem)(nil),                  // 142: quorate.v1.WatchItem
+	(*StatusReply)(nil),                // 143: quorate.v1.StatusReply
+	(*ListWarningsReply)(nil),          // 144: quorate.v1.ListWarningsReply
+	(*GetHistoryReply)(nil),            // 145: quorate.v1.GetHistoryReply
+	(*TransferLeaderReply)(nil),        // 146: quorate.v1.TransferLeaderReply
+	(*ChangeMembersReply)(nil),         // 147: quorate.v1.ChangeMembersReply
+	(*ContractReply)(nil),              // 148: quorate.v1.ContractReply
+	(*RouteUpdate)(nil),                // 149: quorate.v1.RouteUpdate
+	(*TreeStatusReply)(nil),            // 150: quorate.v1.TreeStatusReply
+	(*ListTreeSessionsReply)(nil),      // 151: quorate.v1.ListTreeSessionsReply
+	(*ListZnodesReply)(nil),            // 152: quorate.v1.ListZnodesReply
 }
 var file_quorate_v1_service_proto_depIdxs = []int32{
-	91,  // 0: quorate.v1.NamedSpec.spec:type_name -> quorate.v1.GroupSpec
+	92,  // 0: quorate.v1.NamedSpec.spec:type_name -> quorate.v1.GroupSpec
 	1,   // 1: quorate.v1.CreateGroupsRequest.mutation:type_name -> quorate.v1.Mutation
 	4,   // 2: quorate.v1.CreateGroupsRequest.groups:type_name -> quorate.v1.NamedSpec
 	1,   // 3: quorate.v1.UpdateGroupRequest.mutation:type_name -> quorate.v1.Mutation
-	91,  // 4: quorate.v1.UpdateGroupRequest.spec:type_name -> quorate.v1.GroupSpec
+	92,  // 4: quorate.v1.UpdateGroupRequest.spec:type_name -> quorate.v1.GroupSpec
 	1,   // 5: quorate.v1.DeleteGroupRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 6: quorate.v1.GetGroupRequest.freshness:type_name -> quorate.v1.Freshness
-	92,  // 7: quorate.v1.GetGroupReply.group:type_name -> quorate.v1.GroupView
-	93,  // 8: quorate.v1.GetGroupReply.contenders:type_name -> quorate.v1.ContenderView
+	93,  // 7: quorate.v1.GetGroupReply.group:type_name -> quorate.v1.GroupView
+	94,  // 8: quorate.v1.GetGroupReply.contenders:type_name -> quorate.v1.ContenderView
 	2,   // 9: quorate.v1.ListGroupsRequest.freshness:type_name -> quorate.v1.Freshness
-	92,  // 10: quorate.v1.ListGroupsReply.groups:type_name -> quorate.v1.GroupView
+	93,  // 10: quorate.v1.ListGroupsReply.groups:type_name -> quorate.v1.GroupView
 	2,   // 11: quorate.v1.ExplainGroupRequest.freshness:type_name -> quorate.v1.Freshness
-	94,  // 12: quorate.v1.ExplainGroupReply.state:type_name -> quorate.v1.GroupState
+	95,  // 12: quorate.v1.ExplainGroupReply.state:type_name -> quorate.v1.GroupState
 	14,  // 13: quorate.v1.ExplainGroupReply.contenders:type_name -> quorate.v1.ContenderVerdict
 	15,  // 14: quorate.v1.ExplainGroupReply.history:type_name -> quorate.v1.PastTenure
-	95,  // 15: quorate.v1.ExplainGroupReply.fault_reports:type_name -> quorate.v1.FaultReport
-	96,  // 16: quorate.v1.PastTenure.cause:type_name -> quorate.v1.Cause
-	96,  // 17: quorate.v1.PastTenure.revoked_for:type_name -> quorate.v1.Cause
-	95,  // 18: quorate.v1.PastTenure.fault_reports:type_name -> quorate.v1.FaultReport
+	96,  // 15: quorate.v1.ExplainGroupReply.fault_reports:type_name -> quorate.v1.FaultReport
+	97,  // 16: quorate.v1.PastTenure.cause:type_name -> quorate.v1.Cause
+	97,  // 17: quorate.v1.PastTenure.revoked_for:type_name -> quorate.v1.Cause
+	96,  // 18: quorate.v1.PastTenure.fault_reports:type_name -> quorate.v1.FaultReport
 	1,   // 19: quorate.v1.TransferGroupRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 20: quorate.v1.AbortTransferRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 21: quorate.v1.RebalanceRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 22: quorate.v1.ListNodesRequest.freshness:type_name -> quorate.v1.Freshness
-	97,  // 23: quorate.v1.ListNodesReply.nodes:type_name -> quorate.v1.NodeView
+	98,  // 23: quorate.v1.ListNodesReply.nodes:type_name -> quorate.v1.NodeView
 	1,   // 24: quorate.v1.AdmitNodeRequest.mutation:type_name -> quorate.v1.Mutation
-	98,  // 25: quorate.v1.AdmitNodeRequest.admission:type_name -> quorate.v1.NodeAdmission
+	99,  // 25: quorate.v1.AdmitNodeRequest.admission:type_name -> quorate.v1.NodeAdmission
 	1,   // 26: quorate.v1.RevokeSessionRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 27: quorate.v1.ChangeAccessRequest.mutation:type_name -> quorate.v1.Mutation
-	99,  // 28: quorate.v1.ChangeAccessRequest.grant:type_name -> quorate.v1.UserRole
-	99,  // 29: quorate.v1.ChangeAccessRequest.revoke:type_name -> quorate.v1.UserRole
-	100, // 30: quorate.v1.ChangeAccessRequest.require:type_name -> quorate.v1.ApprovalRule
+	100, // 28: quorate.v1.ChangeAccessRequest.grant:type_name -> quorate.v1.UserRole
+	100, // 29: quorate.v1.ChangeAccessRequest.revoke:type_name -> quorate.v1.UserRole
+	101, // 30: quorate.v1.ChangeAccessRequest.require:type_name -> quorate.v1.ApprovalRule
 	42,  // 31: quorate.v1.ChangeAccessRequest.recorded_keys:type_name -> quorate.v1.RecordedKeys
 	2,   // 32: quorate.v1.ListAccessRequest.freshness:type_name -> quorate.v1.Freshness
-	99,  // 33: quorate.v1.ListAccessReply.roles:type_name -> quorate.v1.UserRole
-	100, // 34: quorate.v1.ListAccessReply.rules:type_name -> quorate.v1.ApprovalRule
+	100, // 33: quorate.v1.ListAccessReply.roles:type_name -> quorate.v1.UserRole
+	101, // 34: quorate.v1.ListAccessReply.rules:type_name -> quorate.v1.ApprovalRule
 	2,   // 35: quorate.v1.ListChangesRequest.freshness:type_name -> quorate.v1.Freshness
-	101, // 36: quorate.v1.ListChangesReply.waiting:type_name -> quorate.v1.WaitingChange
-	102, // 37: quorate.v1.ListChangesReply.overrides:type_name -> quorate.v1.Override
+	102, // 36: quorate.v1.ListChangesReply.waiting:type_name -> quorate.v1.WaitingChange
+	103, // 37: quorate.v1.ListChangesReply.overrides:type_name -> quorate.v1.Override
 	1,   // 38: quorate.v1.DecideChangeRequest.mutation:type_name -> quorate.v1.Mutation
 	2,   // 39: quorate.v1.ListKeysRequest.freshness:type_name -> quorate.v1.Freshness
 	36,  // 40: quorate.v1.ListKeysReply.keys:type_name -> quorate.v1.MemberKey
@@ -6645,213 +6723,217 @@ var file_quorate_v1_service_proto_depIdxs = []int32{
 	38,  // 42: quorate.v1.ReadRecordRequest.about:type_name -> quorate.v1.RecordSubject
 	2,   // 43: quorate.v1.ProveRecordRequest.freshness:type_name -> quorate.v1.Freshness
 	1,   // 44: quorate.v1.StartOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	103, // 45: quorate.v1.StartOperationRequest.plan:type_name -> quorate.v1.OperationPlan
+	104, // 45: quorate.v1.StartOperationRequest.plan:type_name -> quorate.v1.OperationPlan
 	2,   // 46: quorate.v1.ListOperationsRequest.freshness:type_name -> quorate.v1.Freshness
 	1,   // 47: quorate.v1.SteerOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 48: quorate.v1.TakeStepsRequest.session:type_name -> quorate.v1.SessionKey
+	105, // 48: quorate.v1.TakeStepsRequest.session:type_name -> quorate.v1.SessionKey
 	1,   // 49: quorate.v1.ReportStepRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 50: quorate.v1.ReportStepRequest.session:type_name -> quorate.v1.SessionKey
+	105, // 50: quorate.v1.ReportStepRequest.session:type_name -> quorate.v1.SessionKey
 	1,   // 51: quorate.v1.CreateShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	105, // 52: quorate.v1.CreateShardsRequest.spec:type_name -> quorate.v1.ShardSpec
+	106, // 52: quorate.v1.CreateShardsRequest.spec:type_name -> quorate.v1.ShardSpec
 	2,   // 53: quorate.v1.ListShardsRequest.freshness:type_name -> quorate.v1.Freshness
-	106, // 54: quorate.v1.ListShardsRequest.preview:type_name -> quorate.v1.ShardOrder
-	107, // 55: quorate.v1.ListShardsReply.sets:type_name -> quorate.v1.ShardSetView
-	108, // 56: quorate.v1.ListShardsReply.hosts:type_name -> quorate.v1.ShardHostView
-	109, // 57: quorate.v1.ListShardsReply.shards:type_name -> quorate.v1.ShardView
-	110, // 58: quorate.v1.ListShardsReply.moves:type_name -> quorate.v1.ShardMove
+	107, // 54: quorate.v1.ListShardsRequest.preview:type_name -> quorate.v1.ShardOrder
+	108, // 55: quorate.v1.ListShardsReply.sets:type_name -> quorate.v1.ShardSetView
+	109, // 56: quorate.v1.ListShardsReply.hosts:type_name -> quorate.v1.ShardHostView
+	110, // 57: quorate.v1.ListShardsReply.shards:type_name -> quorate.v1.ShardView
+	111, // 58: quorate.v1.ListShardsReply.moves:type_name -> quorate.v1.ShardMove
 	1,   // 59: quorate.v1.SteerShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	106, // 60: quorate.v1.SteerShardsRequest.order:type_name -> quorate.v1.ShardOrder
+	107, // 60: quorate.v1.SteerShardsRequest.order:type_name -> quorate.v1.ShardOrder
 	1,   // 61: quorate.v1.HostShardsRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 62: quorate.v1.HostShardsRequest.session:type_name -> quorate.v1.SessionKey
-	89,  // 63: quorate.v1.HostShardsRequest.loads:type_name -> quorate.v1.HostShardsRequest.LoadsEntry
-	104, // 64: quorate.v1.TakeShardsRequest.session:type_name -> quorate.v1.SessionKey
-	111, // 65: quorate.v1.TakeShardsReply.hosted:type_name -> quorate.v1.HostedShard
+	105, // 62: quorate.v1.HostShardsRequest.session:type_name -> quorate.v1.SessionKey
+	90,  // 63: quorate.v1.HostShardsRequest.loads:type_name -> quorate.v1.HostShardsRequest.LoadsEntry
+	105, // 64: quorate.v1.TakeShardsRequest.session:type_name -> quorate.v1.SessionKey
+	112, // 65: quorate.v1.TakeShardsReply.hosted:type_name -> quorate.v1.HostedShard
 	1,   // 66: quorate.v1.FinishMergeRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 67: quorate.v1.FinishMergeRequest.session:type_name -> quorate.v1.SessionKey
-	104, // 68: quorate.v1.HostReplicasRequest.session:type_name -> quorate.v1.SessionKey
-	112, // 69: quorate.v1.HostReplicasRequest.stored:type_name -> quorate.v1.ShardKey
-	104, // 70: quorate.v1.ReportReplicasRequest.session:type_name -> quorate.v1.SessionKey
-	113, // 71: quorate.v1.ReportReplicasRequest.reports:type_name -> quorate.v1.ReplicaReport
-	114, // 72: quorate.v1.ReportReplicasReply.refused:type_name -> quorate.v1.ItemRefusal
+	105, // 67: quorate.v1.FinishMergeRequest.session:type_name -> quorate.v1.SessionKey
+	105, // 68: quorate.v1.HostReplicasRequest.session:type_name -> quorate.v1.SessionKey
+	113, // 69: quorate.v1.HostReplicasRequest.stored:type_name -> quorate.v1.ShardKey
+	105, // 70: quorate.v1.ReportReplicasRequest.session:type_name -> quorate.v1.SessionKey
+	114, // 71: quorate.v1.ReportReplicasRequest.reports:type_name -> quorate.v1.ReplicaReport
+	115, // 72: quorate.v1.ReportReplicasReply.refused:type_name -> quorate.v1.ItemRefusal
 	2,   // 73: quorate.v1.PageShardsRequest.freshness:type_name -> quorate.v1.Freshness
-	109, // 74: quorate.v1.PageShardsReply.shards:type_name -> quorate.v1.ShardView
-	115, // 75: quorate.v1.PageShardsReply.health:type_name -> quorate.v1.SetHealth
+	110, // 74: quorate.v1.PageShardsReply.shards:type_name -> quorate.v1.ShardView
+	116, // 75: quorate.v1.PageShardsReply.health:type_name -> quorate.v1.SetHealth
 	2,   // 76: quorate.v1.ListBlockedRequest.freshness:type_name -> quorate.v1.Freshness
-	116, // 77: quorate.v1.ListBlockedReply.groups:type_name -> quorate.v1.BlockedGroup
+	117, // 77: quorate.v1.ListBlockedReply.groups:type_name -> quorate.v1.BlockedGroup
 	1,   // 78: quorate.v1.AcceptLossRequest.mutation:type_name -> quorate.v1.Mutation
 	1,   // 79: quorate.v1.ResizeSetRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 80: quorate.v1.ReleaseNameRequest.mutation:type_name -> quorate.v1.Mutation
-	2,   // 81: quorate.v1.GetOverloadRequest.freshness:type_name -> quorate.v1.Freshness
-	0,   // 82: quorate.v1.GetOverloadReply.mode:type_name -> quorate.v1.ClusterMode
-	90,  // 83: quorate.v1.GetOverloadReply.rate_limits:type_name -> quorate.v1.GetOverloadReply.RateLimitsEntry
-	1,   // 84: quorate.v1.PinModeRequest.mutation:type_name -> quorate.v1.Mutation
-	0,   // 85: quorate.v1.PinModeRequest.mode:type_name -> quorate.v1.ClusterMode
-	1,   // 86: quorate.v1.LimitRateRequest.mutation:type_name -> quorate.v1.Mutation
-	2,   // 87: quorate.v1.ListDivergencesRequest.freshness:type_name -> quorate.v1.Freshness
-	117, // 88: quorate.v1.ListDivergencesReply.divergences:type_name -> quorate.v1.Divergence
-	1,   // 89: quorate.v1.ReportTailRequest.mutation:type_name -> quorate.v1.Mutation
-	118, // 90: quorate.v1.ReportTailRequest.tail:type_name -> quorate.v1.TailReport
-	1,   // 91: quorate.v1.SteerDivergenceRequest.mutation:type_name -> quorate.v1.Mutation
-	119, // 92: quorate.v1.SteerDivergenceRequest.order:type_name -> quorate.v1.DivergenceOrder
-	1,   // 93: quorate.v1.StartPacedOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	103, // 94: quorate.v1.StartPacedOperationRequest.plan:type_name -> quorate.v1.OperationPlan
-	120, // 95: quorate.v1.StartPacedOperationRequest.pacing:type_name -> quorate.v1.OperationPacing
-	121, // 96: quorate.v1.DescribeOperationsReply.operations:type_name -> quorate.v1.OperationDetail
-	122, // 97: quorate.v1.DescribeOperationsReply.agents:type_name -> quorate.v1.AgentDetail
-	1,   // 98: quorate.v1.CancelOperationRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 99: quorate.v1.ExcludeNodeRequest.mutation:type_name -> quorate.v1.Mutation
-	1,   // 100: quorate.v1.ForgetAgentRequest.mutation:type_name -> quorate.v1.Mutation
-	122, // 101: quorate.v1.ListSetAgentsReply.agents:type_name -> quorate.v1.AgentDetail
-	1,   // 102: quorate.v1.OfferAgentRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 103: quorate.v1.OfferAgentRequest.session:type_name -> quorate.v1.SessionKey
-	123, // 104: quorate.v1.OfferAgentRequest.agent:type_name -> quorate.v1.AgentView
-	124, // 105: quorate.v1.OfferAgentRequest.health:type_name -> quorate.v1.NodeHealth
-	125, // 106: quorate.v1.TakeOrdersReply.orders:type_name -> quorate.v1.AgentOrder
-	1,   // 107: quorate.v1.EndStepRequest.mutation:type_name -> quorate.v1.Mutation
-	104, // 108: quorate.v1.EndStepRequest.session:type_name -> quorate.v1.SessionKey
-	1,   // 109: quorate.v1.ImportZnodesRequest.mutation:type_name -> quorate.v1.Mutation
-	126, // 110: quorate.v1.ImportZnodesRequest.znodes:type_name -> quorate.v1.Znode
-	127, // 111: quorate.v1.Quorate.Node:input_type -> quorate.v1.NodeUp
-	5,   // 112: quorate.v1.Quorate.CreateGroups:input_type -> quorate.v1.CreateGroupsRequest
-	6,   // 113: quorate.v1.Quorate.UpdateGroup:input_type -> quorate.v1.UpdateGroupRequest
-	7,   // 114: quorate.v1.Quorate.DeleteGroup:input_type -> quorate.v1.DeleteGroupRequest
-	8,   // 115: quorate.v1.Quorate.GetGroup:input_type -> quorate.v1.GetGroupRequest
-	10,  // 116: quorate.v1.Quorate.ListGroups:input_type -> quorate.v1.ListGroupsRequest
-	128, // 117: quorate.v1.Quorate.WatchGroups:input_type -> quorate.v1.WatchGroupsRequest
-	12,  // 118: quorate.v1.Quorate.ExplainGroup:input_type -> quorate.v1.ExplainGroupRequest
-	16,  // 119: quorate.v1.Quorate.TransferGroup:input_type -> quorate.v1.TransferGroupRequest
-	17,  // 120: quorate.v1.Quorate.AbortTransfer:input_type -> quorate.v1.AbortTransferRequest
-	18,  // 121: quorate.v1.Quorate.Rebalance:input_type -> quorate.v1.RebalanceRequest
-	20,  // 122: quorate.v1.Quorate.ListNodes:input_type -> quorate.v1.ListNodesRequest
-	22,  // 123: quorate.v1.Quorate.AdmitNode:input_type -> quorate.v1.AdmitNodeRequest
-	23,  // 124: quorate.v1.Quorate.RevokeSession:input_type -> quorate.v1.RevokeSessionRequest
-	129, // 125: quorate.v1.Quorate.Status:input_type -> quorate.v1.StatusRequest
-	130, // 126: quorate.v1.Quorate.ListWarnings:input_type -> quorate.v1.ListWarningsRequest
-	131, // 127: quorate.v1.Quorate.GetHistory:input_type -> quorate.v1.GetHistoryRequest
-	132, // 128: quorate.v1.Quorate.ReportLag:input_type -> quorate.v1.ReportLagRequest
-	133, // 129: quorate.v1.Quorate.TransferLeader:input_type -> quorate.v1.TransferLeaderRequest
-	134, // 130: quorate.v1.Quorate.ChangeMembers:input_type -> quorate.v1.ChangeMembersRequest
-	135, // 131: quorate.v1.Quorate.Contract:input_type -> quorate.v1.ContractRequest
-	24,  // 132: quorate.v1.Quorate.ChangeAccess:input_type -> quorate.v1.ChangeAccessRequest
-	25,  // 133: quorate.v1.Quorate.ListAccess:input_type -> quorate.v1.ListAccessRequest
-	27,  // 134: quorate.v1.Quorate.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	29,  // 135: quorate.v1.Quorate.DecideChange:input_type -> quorate.v1.DecideChangeRequest
-	31,  // 136: quorate.v1.Quorate.ProveTenure:input_type -> quorate.v1.ProveTenureRequest
-	33,  // 137: quorate.v1.Quorate.ListKeys:input_type -> quorate.v1.ListKeysRequest
-	33,  // 138: quorate.v1.Quorate.ListKeyHistory:input_type -> quorate.v1.ListKeysRequest
-	37,  // 139: quorate.v1.Quorate.ReadRecord:input_type -> quorate.v1.ReadRecordRequest
-	37,  // 140: quorate.v1.Quorate.QueryRecord:input_type -> quorate.v1.ReadRecordRequest
-	40,  // 141: quorate.v1.Quorate.ProveRecord:input_type -> quorate.v1.ProveRecordRequest
-	43,  // 142: quorate.v1.Quorate.StartOperation:input_type -> quorate.v1.StartOperationRequest
-	46,  // 143: quorate.v1.Quorate.SteerOperation:input_type -> quorate.v1.SteerOperationRequest
-	48,  // 144: quorate.v1.Quorate.ReportStep:input_type -> quorate.v1.ReportStepRequest
-	49,  // 145: quorate.v1.Quorate.CreateShards:input_type -> quorate.v1.CreateShardsRequest
-	50,  // 146: quorate.v1.Quorate.ListShards:input_type -> quorate.v1.ListShardsRequest
-	52,  // 147: quorate.v1.Quorate.SteerShards:input_type -> quorate.v1.SteerShardsRequest
-	53,  // 148: quorate.v1.Quorate.HostShards:input_type -> quorate.v1.HostShardsRequest
-	54,  // 149: quorate.v1.Quorate.TakeShards:input_type -> quorate.v1.TakeShardsRequest
-	56,  // 150: quorate.v1.Quorate.FinishMerge:input_type -> quorate.v1.FinishMergeRequest
-	57,  // 151: quorate.v1.Quorate.HostReplicas:input_type -> quorate.v1.HostReplicasRequest
-	58,  // 152: quorate.v1.Quorate.ReportReplicas:input_type -> quorate.v1.ReportReplicasRequest
-	60,  // 153: quorate.v1.Quorate.WatchRoutes:input_type -> quorate.v1.WatchRoutesRequest
-	61,  // 154: quorate.v1.Quorate.PageShards:input_type -> quorate.v1.PageShardsRequest
-	63,  // 155: quorate.v1.Quorate.ListBlocked:input_type -> quorate.v1.ListBlockedRequest
-	65,  // 156: quorate.v1.Quorate.AcceptLoss:input_type -> quorate.v1.AcceptLossRequest
-	66,  // 157: quorate.v1.Quorate.ResizeSet:input_type -> quorate.v1.ResizeSetRequest
-	67,  // 158: quorate.v1.Quorate.ReleaseName:input_type -> quorate.v1.ReleaseNameRequest
-	68,  // 159: quorate.v1.Quorate.GetOverload:input_type -> quorate.v1.GetOverloadRequest
-	70,  // 160: quorate.v1.Quorate.PinMode:input_type -> quorate.v1.PinModeRequest
-	71,  // 161: quorate.v1.Quorate.LimitRate:input_type -> quorate.v1.LimitRateRequest
-	72,  // 162: quorate.v1.Quorate.ListDivergences:input_type -> quorate.v1.ListDivergencesRequest
-	74,  // 163: quorate.v1.Quorate.ReportTail:input_type -> quorate.v1.ReportTailRequest
-	75,  // 164: quorate.v1.Quorate.SteerDivergence:input_type -> quorate.v1.SteerDivergenceRequest
-	136, // 165: quorate.v1.Quorate.GetTreeStatus:input_type -> quorate.v1.TreeStatusRequest
-	137, // 166: quorate.v1.Quorate.ListTreeSessions:input_type -> quorate.v1.ListTreeSessionsRequest
-	138, // 167: quorate.v1.Quorate.ListZnodes:input_type -> quorate.v1.ListZnodesRequest
-	88,  // 168: quorate.v1.Quorate.ImportZnodes:input_type -> quorate.v1.ImportZnodesRequest
-	76,  // 169: quorate.v1.Quorate.StartPacedOperation:input_type -> quorate.v1.StartPacedOperationRequest
-	45,  // 170: quorate.v1.Quorate.DescribeOperations:input_type -> quorate.v1.ListOperationsRequest
-	78,  // 171: quorate.v1.Quorate.CancelOperation:input_type -> quorate.v1.CancelOperationRequest
-	79,  // 172: quorate.v1.Quorate.ExcludeNode:input_type -> quorate.v1.ExcludeNodeRequest
-	80,  // 173: quorate.v1.Quorate.ForgetAgent:input_type -> quorate.v1.ForgetAgentRequest
-	83,  // 174: quorate.v1.Quorate.ListSetAgents:input_type -> quorate.v1.ListSetAgentsRequest
-	81,  // 175: quorate.v1.Quorate.ListNodePrefixes:input_type -> quorate.v1.ListNodePrefixesRequest
-	85,  // 176: quorate.v1.Quorate.OfferAgent:input_type -> quorate.v1.OfferAgentRequest
-	47,  // 177: quorate.v1.Quorate.TakeOrders:input_type -> quorate.v1.TakeStepsRequest
-	87,  // 178: quorate.v1.Quorate.EndStep:input_type -> quorate.v1.EndStepRequest
-	139, // 179: quorate.v1.Quorate.Node:output_type -> quorate.v1.NodeDown
-	3,   // 180: quorate.v1.Quorate.CreateGroups:output_type -> quorate.v1.MutationReply
-	3,   // 181: quorate.v1.Quorate.UpdateGroup:output_type -> quorate.v1.MutationReply
-	3,   // 182: quorate.v1.Quorate.DeleteGroup:output_type -> quorate.v1.MutationReply
-	9,   // 183: quorate.v1.Quorate.GetGroup:output_type -> quorate.v1.GetGroupReply
-	11,  // 184: quorate.v1.Quorate.ListGroups:output_type -> quorate.v1.ListGroupsReply
-	140, // 185: quorate.v1.Quorate.WatchGroups:output_type -> quorate.v1.WatchItem
-	13,  // 186: quorate.v1.Quorate.ExplainGroup:output_type -> quorate.v1.ExplainGroupReply
-	3,   // 187: quorate.v1.Quorate.TransferGroup:output_type -> quorate.v1.MutationReply
-	3,   // 188: quorate.v1.Quorate.AbortTransfer:output_type -> quorate.v1.MutationReply
-	19,  // 189: quorate.v1.Quorate.Rebalance:output_type -> quorate.v1.RebalanceReply
-	21,  // 190: quorate.v1.Quorate.ListNodes:output_type -> quorate.v1.ListNodesReply
-	3,   // 191: quorate.v1.Quorate.AdmitNode:output_type -> quorate.v1.MutationReply
-	3,   // 192: quorate.v1.Quorate.RevokeSession:output_type -> quorate.v1.MutationReply
-	141, // 193: quorate.v1.Quorate.Status:output_type -> quorate.v1.StatusReply
-	142, // 194: quorate.v1.Quorate.ListWarnings:output_type -> quorate.v1.ListWarningsReply
-	143, // 195: quorate.v1.Quorate.GetHistory:output_type -> quorate.v1.GetHistoryReply
-	3,   // 196: quorate.v1.Quorate.ReportLag:output_type -> quorate.v1.MutationReply
-	144, // 197: quorate.v1.Quorate.TransferLeader:output_type -> quorate.v1.TransferLeaderReply
-	145, // 198: quorate.v1.Quorate.ChangeMembers:output_type -> quorate.v1.ChangeMembersReply
-	146, // 199: quorate.v1.Quorate.Contract:output_type -> quorate.v1.ContractReply
-	3,   // 200: quorate.v1.Quorate.ChangeAccess:output_type -> quorate.v1.MutationReply
-	26,  // 201: quorate.v1.Quorate.ListAccess:output_type -> quorate.v1.ListAccessReply
-	28,  // 202: quorate.v1.Quorate.ListChanges:output_type -> quorate.v1.ListChangesReply
-	30,  // 203: quorate.v1.Quorate.DecideChange:output_type -> quorate.v1.DecideChangeReply
-	32,  // 204: quorate.v1.Quorate.ProveTenure:output_type -> quorate.v1.ProveTenureReply
-	34,  // 205: quorate.v1.Quorate.ListKeys:output_type -> quorate.v1.ListKeysReply
-	35,  // 206: quorate.v1.Quorate.ListKeyHistory:output_type -> quorate.v1.ListKeyHistoryReply
-	39,  // 207: quorate.v1.Quorate.ReadRecord:output_type -> quorate.v1.ReadRecordReply
-	39,  // 208: quorate.v1.Quorate.QueryRecord:output_type -> quorate.v1.ReadRecordReply
-	41,  // 209: quorate.v1.Quorate.ProveRecord:output_type -> quorate.v1.ProveRecordReply
-	44,  // 210: quorate.v1.Quorate.StartOperation:output_type -> quorate.v1.StartOperationReply
-	3,   // 211: quorate.v1.Quorate.SteerOperation:output_type -> quorate.v1.MutationReply
-	3,   // 212: quorate.v1.Quorate.ReportStep:output_type -> quorate.v1.MutationReply
-	3,   // 213: quorate.v1.Quorate.CreateShards:output_type -> quorate.v1.MutationReply
-	51,  // 214: quorate.v1.Quorate.ListShards:output_type -> quorate.v1.ListShardsReply
-	3,   // 215: quorate.v1.Quorate.SteerShards:output_type -> quorate.v1.MutationReply
-	3,   // 216: quorate.v1.Quorate.HostShards:output_type -> quorate.v1.MutationReply
-	55,  // 217: quorate.v1.Quorate.TakeShards:output_type -> quorate.v1.TakeShardsReply
-	3,   // 218: quorate.v1.Quorate.FinishMerge:output_type -> quorate.v1.MutationReply
-	3,   // 219: quorate.v1.Quorate.HostReplicas:output_type -> quorate.v1.MutationReply
-	59,  // 220: quorate.v1.Quorate.ReportReplicas:output_type -> quorate.v1.ReportReplicasReply
-	147, // 221: quorate.v1.Quorate.WatchRoutes:output_type -> quorate.v1.RouteUpdate
-	62,  // 222: quorate.v1.Quorate.PageShards:output_type -> quorate.v1.PageShardsReply
-	64,  // 223: quorate.v1.Quorate.ListBlocked:output_type -> quorate.v1.ListBlockedReply
-	19,  // 224: quorate.v1.Quorate.AcceptLoss:output_type -> quorate.v1.RebalanceReply
-	3,   // 225: quorate.v1.Quorate.ResizeSet:output_type -> quorate.v1.MutationReply
-	3,   // 226: quorate.v1.Quorate.ReleaseName:output_type -> quorate.v1.MutationReply
-	69,  // 227: quorate.v1.Quorate.GetOverload:output_type -> quorate.v1.GetOverloadReply
-	3,   // 228: quorate.v1.Quorate.PinMode:output_type -> quorate.v1.MutationReply
-	3,   // 229: quorate.v1.Quorate.LimitRate:output_type -> quorate.v1.MutationReply
-	73,  // 230: quorate.v1.Quorate.ListDivergences:output_type -> quorate.v1.ListDivergencesReply
-	3,   // 231: quorate.v1.Quorate.ReportTail:output_type -> quorate.v1.MutationReply
-	3,   // 232: quorate.v1.Quorate.SteerDivergence:output_type -> quorate.v1.MutationReply
-	148, // 233: quorate.v1.Quorate.GetTreeStatus:output_type -> quorate.v1.TreeStatusReply
-	149, // 234: quorate.v1.Quorate.ListTreeSessions:output_type -> quorate.v1.ListTreeSessionsReply
-	150, // 235: quorate.v1.Quorate.ListZnodes:output_type -> quorate.v1.ListZnodesReply
-	3,   // 236: quorate.v1.Quorate.ImportZnodes:output_type -> quorate.v1.MutationReply
-	44,  // 237: quorate.v1.Quorate.StartPacedOperation:output_type -> quorate.v1.StartOperationReply
-	77,  // 238: quorate.v1.Quorate.DescribeOperations:output_type -> quorate.v1.DescribeOperationsReply
-	3,   // 239: quorate.v1.Quorate.CancelOperation:output_type -> quorate.v1.MutationReply
-	3,   // 240: quorate.v1.Quorate.ExcludeNode:output_type -> quorate.v1.MutationReply
-	3,   // 241: quorate.v1.Quorate.ForgetAgent:output_type -> quorate.v1.MutationReply
-	84,  // 242: quorate.v1.Quorate.ListSetAgents:output_type -> quorate.v1.ListSetAgentsReply
-	82,  // 243: quorate.v1.Quorate.ListNodePrefixes:output_type -> quorate.v1.ListNodePrefixesReply
-	3,   // 244: quorate.v1.Quorate.OfferAgent:output_type -> quorate.v1.MutationReply
-	86,  // 245: quorate.v1.Quorate.TakeOrders:output_type -> quorate.v1.TakeOrdersReply
-	3,   // 246: quorate.v1.Quorate.EndStep:output_type -> quorate.v1.MutationReply
-	179, // [179:247] is the sub-list for method output_type
-	111, // [111:179] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	1,   // 80: quorate.v1.UpdateSetOptionsRequest.mutation:type_name -> quorate.v1.Mutation
+	118, // 81: quorate.v1.UpdateSetOptionsRequest.options:type_name -> quorate.v1.SetOptions
+	1,   // 82: quorate.v1.ReleaseNameRequest.mutation:type_name -> quorate.v1.Mutation
+	2,   // 83: quorate.v1.GetOverloadRequest.freshness:type_name -> quorate.v1.Freshness
+	0,   // 84: quorate.v1.GetOverloadReply.mode:type_name -> quorate.v1.ClusterMode
+	91,  // 85: quorate.v1.GetOverloadReply.rate_limits:type_name -> quorate.v1.GetOverloadReply.RateLimitsEntry
+	1,   // 86: quorate.v1.PinModeRequest.mutation:type_name -> quorate.v1.Mutation
+	0,   // 87: quorate.v1.PinModeRequest.mode:type_name -> quorate.v1.ClusterMode
+	1,   // 88: quorate.v1.LimitRateRequest.mutation:type_name -> quorate.v1.Mutation
+	2,   // 89: quorate.v1.ListDivergencesRequest.freshness:type_name -> quorate.v1.Freshness
+	119, // 90: quorate.v1.ListDivergencesReply.divergences:type_name -> quorate.v1.Divergence
+	1,   // 91: quorate.v1.ReportTailRequest.mutation:type_name -> quorate.v1.Mutation
+	120, // 92: quorate.v1.ReportTailRequest.tail:type_name -> quorate.v1.TailReport
+	1,   // 93: quorate.v1.SteerDivergenceRequest.mutation:type_name -> quorate.v1.Mutation
+	121, // 94: quorate.v1.SteerDivergenceRequest.order:type_name -> quorate.v1.DivergenceOrder
+	1,   // 95: quorate.v1.StartPacedOperationRequest.mutation:type_name -> quorate.v1.Mutation
+	104, // 96: quorate.v1.StartPacedOperationRequest.plan:type_name -> quorate.v1.OperationPlan
+	122, // 97: quorate.v1.StartPacedOperationRequest.pacing:type_name -> quorate.v1.OperationPacing
+	123, // 98: quorate.v1.DescribeOperationsReply.operations:type_name -> quorate.v1.OperationDetail
+	124, // 99: quorate.v1.DescribeOperationsReply.agents:type_name -> quorate.v1.AgentDetail
+	1,   // 100: quorate.v1.CancelOperationRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 101: quorate.v1.ExcludeNodeRequest.mutation:type_name -> quorate.v1.Mutation
+	1,   // 102: quorate.v1.ForgetAgentRequest.mutation:type_name -> quorate.v1.Mutation
+	124, // 103: quorate.v1.ListSetAgentsReply.agents:type_name -> quorate.v1.AgentDetail
+	1,   // 104: quorate.v1.OfferAgentRequest.mutation:type_name -> quorate.v1.Mutation
+	105, // 105: quorate.v1.OfferAgentRequest.session:type_name -> quorate.v1.SessionKey
+	125, // 106: quorate.v1.OfferAgentRequest.agent:type_name -> quorate.v1.AgentView
+	126, // 107: quorate.v1.OfferAgentRequest.health:type_name -> quorate.v1.NodeHealth
+	127, // 108: quorate.v1.TakeOrdersReply.orders:type_name -> quorate.v1.AgentOrder
+	1,   // 109: quorate.v1.EndStepRequest.mutation:type_name -> quorate.v1.Mutation
+	105, // 110: quorate.v1.EndStepRequest.session:type_name -> quorate.v1.SessionKey
+	1,   // 111: quorate.v1.ImportZnodesRequest.mutation:type_name -> quorate.v1.Mutation
+	128, // 112: quorate.v1.ImportZnodesRequest.znodes:type_name -> quorate.v1.Znode
+	129, // 113: quorate.v1.Quorate.Node:input_type -> quorate.v1.NodeUp
+	5,   // 114: quorate.v1.Quorate.CreateGroups:input_type -> quorate.v1.CreateGroupsRequest
+	6,   // 115: quorate.v1.Quorate.UpdateGroup:input_type -> quorate.v1.UpdateGroupRequest
+	7,   // 116: quorate.v1.Quorate.DeleteGroup:input_type -> quorate.v1.DeleteGroupRequest
+	8,   // 117: quorate.v1.Quorate.GetGroup:input_type -> quorate.v1.GetGroupRequest
+	10,  // 118: quorate.v1.Quorate.ListGroups:input_type -> quorate.v1.ListGroupsRequest
+	130, // 119: quorate.v1.Quorate.WatchGroups:input_type -> quorate.v1.WatchGroupsRequest
+	12,  // 120: quorate.v1.Quorate.ExplainGroup:input_type -> quorate.v1.ExplainGroupRequest
+	16,  // 121: quorate.v1.Quorate.TransferGroup:input_type -> quorate.v1.TransferGroupRequest
+	17,  // 122: quorate.v1.Quorate.AbortTransfer:input_type -> quorate.v1.AbortTransferRequest
+	18,  // 123: quorate.v1.Quorate.Rebalance:input_type -> quorate.v1.RebalanceRequest
+	20,  // 124: quorate.v1.Quorate.ListNodes:input_type -> quorate.v1.ListNodesRequest
+	22,  // 125: quorate.v1.Quorate.AdmitNode:input_type -> quorate.v1.AdmitNodeRequest
+	23,  // 126: quorate.v1.Quorate.RevokeSession:input_type -> quorate.v1.RevokeSessionRequest
+	131, // 127: quorate.v1.Quorate.Status:input_type -> quorate.v1.StatusRequest
+	132, // 128: quorate.v1.Quorate.ListWarnings:input_type -> quorate.v1.ListWarningsRequest
+	133, // 129: quorate.v1.Quorate.GetHistory:input_type -> quorate.v1.GetHistoryRequest
+	134, // 130: quorate.v1.Quorate.ReportLag:input_type -> quorate.v1.ReportLagRequest
+	135, // 131: quorate.v1.Quorate.TransferLeader:input_type -> quorate.v1.TransferLeaderRequest
+	136, // 132: quorate.v1.Quorate.ChangeMembers:input_type -> quorate.v1.ChangeMembersRequest
+	137, // 133: quorate.v1.Quorate.Contract:input_type -> quorate.v1.ContractRequest
+	24,  // 134: quorate.v1.Quorate.ChangeAccess:input_type -> quorate.v1.ChangeAccessRequest
+	25,  // 135: quorate.v1.Quorate.ListAccess:input_type -> quorate.v1.ListAccessRequest
+	27,  // 136: quorate.v1.Quorate.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	29,  // 137: quorate.v1.Quorate.DecideChange:input_type -> quorate.v1.DecideChangeRequest
+	31,  // 138: quorate.v1.Quorate.ProveTenure:input_type -> quorate.v1.ProveTenureRequest
+	33,  // 139: quorate.v1.Quorate.ListKeys:input_type -> quorate.v1.ListKeysRequest
+	33,  // 140: quorate.v1.Quorate.ListKeyHistory:input_type -> quorate.v1.ListKeysRequest
+	37,  // 141: quorate.v1.Quorate.ReadRecord:input_type -> quorate.v1.ReadRecordRequest
+	37,  // 142: quorate.v1.Quorate.QueryRecord:input_type -> quorate.v1.ReadRecordRequest
+	40,  // 143: quorate.v1.Quorate.ProveRecord:input_type -> quorate.v1.ProveRecordRequest
+	43,  // 144: quorate.v1.Quorate.StartOperation:input_type -> quorate.v1.StartOperationRequest
+	46,  // 145: quorate.v1.Quorate.SteerOperation:input_type -> quorate.v1.SteerOperationRequest
+	48,  // 146: quorate.v1.Quorate.ReportStep:input_type -> quorate.v1.ReportStepRequest
+	49,  // 147: quorate.v1.Quorate.CreateShards:input_type -> quorate.v1.CreateShardsRequest
+	50,  // 148: quorate.v1.Quorate.ListShards:input_type -> quorate.v1.ListShardsRequest
+	52,  // 149: quorate.v1.Quorate.SteerShards:input_type -> quorate.v1.SteerShardsRequest
+	53,  // 150: quorate.v1.Quorate.HostShards:input_type -> quorate.v1.HostShardsRequest
+	54,  // 151: quorate.v1.Quorate.TakeShards:input_type -> quorate.v1.TakeShardsRequest
+	56,  // 152: quorate.v1.Quorate.FinishMerge:input_type -> quorate.v1.FinishMergeRequest
+	57,  // 153: quorate.v1.Quorate.HostReplicas:input_type -> quorate.v1.HostReplicasRequest
+	58,  // 154: quorate.v1.Quorate.ReportReplicas:input_type -> quorate.v1.ReportReplicasRequest
+	60,  // 155: quorate.v1.Quorate.WatchRoutes:input_type -> quorate.v1.WatchRoutesRequest
+	61,  // 156: quorate.v1.Quorate.PageShards:input_type -> quorate.v1.PageShardsRequest
+	63,  // 157: quorate.v1.Quorate.ListBlocked:input_type -> quorate.v1.ListBlockedRequest
+	65,  // 158: quorate.v1.Quorate.AcceptLoss:input_type -> quorate.v1.AcceptLossRequest
+	66,  // 159: quorate.v1.Quorate.ResizeSet:input_type -> quorate.v1.ResizeSetRequest
+	67,  // 160: quorate.v1.Quorate.UpdateSetOptions:input_type -> quorate.v1.UpdateSetOptionsRequest
+	68,  // 161: quorate.v1.Quorate.ReleaseName:input_type -> quorate.v1.ReleaseNameRequest
+	69,  // 162: quorate.v1.Quorate.GetOverload:input_type -> quorate.v1.GetOverloadRequest
+	71,  // 163: quorate.v1.Quorate.PinMode:input_type -> quorate.v1.PinModeRequest
+	72,  // 164: quorate.v1.Quorate.LimitRate:input_type -> quorate.v1.LimitRateRequest
+	73,  // 165: quorate.v1.Quorate.ListDivergences:input_type -> quorate.v1.ListDivergencesRequest
+	75,  // 166: quorate.v1.Quorate.ReportTail:input_type -> quorate.v1.ReportTailRequest
+	76,  // 167: quorate.v1.Quorate.SteerDivergence:input_type -> quorate.v1.SteerDivergenceRequest
+	138, // 168: quorate.v1.Quorate.GetTreeStatus:input_type -> quorate.v1.TreeStatusRequest
+	139, // 169: quorate.v1.Quorate.ListTreeSessions:input_type -> quorate.v1.ListTreeSessionsRequest
+	140, // 170: quorate.v1.Quorate.ListZnodes:input_type -> quorate.v1.ListZnodesRequest
+	89,  // 171: quorate.v1.Quorate.ImportZnodes:input_type -> quorate.v1.ImportZnodesRequest
+	77,  // 172: quorate.v1.Quorate.StartPacedOperation:input_type -> quorate.v1.StartPacedOperationRequest
+	45,  // 173: quorate.v1.Quorate.DescribeOperations:input_type -> quorate.v1.ListOperationsRequest
+	79,  // 174: quorate.v1.Quorate.CancelOperation:input_type -> quorate.v1.CancelOperationRequest
+	80,  // 175: quorate.v1.Quorate.ExcludeNode:input_type -> quorate.v1.ExcludeNodeRequest
+	81,  // 176: quorate.v1.Quorate.ForgetAgent:input_type -> quorate.v1.ForgetAgentRequest
+	84,  // 177: quorate.v1.Quorate.ListSetAgents:input_type -> quorate.v1.ListSetAgentsRequest
+	82,  // 178: quorate.v1.Quorate.ListNodePrefixes:input_type -> quorate.v1.ListNodePrefixesRequest
+	86,  // 179: quorate.v1.Quorate.OfferAgent:input_type -> quorate.v1.OfferAgentRequest
+	47,  // 180: quorate.v1.Quorate.TakeOrders:input_type -> quorate.v1.TakeStepsRequest
+	88,  // 181: quorate.v1.Quorate.EndStep:input_type -> quorate.v1.EndStepRequest
+	141, // 182: quorate.v1.Quorate.Node:output_type -> quorate.v1.NodeDown
+	3,   // 183: quorate.v1.Quorate.CreateGroups:output_type -> quorate.v1.MutationReply
+	3,   // 184: quorate.v1.Quorate.UpdateGroup:output_type -> quorate.v1.MutationReply
+	3,   // 185: quorate.v1.Quorate.DeleteGroup:output_type -> quorate.v1.MutationReply
+	9,   // 186: quorate.v1.Quorate.GetGroup:output_type -> quorate.v1.GetGroupReply
+	11,  // 187: quorate.v1.Quorate.ListGroups:output_type -> quorate.v1.ListGroupsReply
+	142, // 188: quorate.v1.Quorate.WatchGroups:output_type -> quorate.v1.WatchItem
+	13,  // 189: quorate.v1.Quorate.ExplainGroup:output_type -> quorate.v1.ExplainGroupReply
+	3,   // 190: quorate.v1.Quorate.TransferGroup:output_type -> quorate.v1.MutationReply
+	3,   // 191: quorate.v1.Quorate.AbortTransfer:output_type -> quorate.v1.MutationReply
+	19,  // 192: quorate.v1.Quorate.Rebalance:output_type -> quorate.v1.RebalanceReply
+	21,  // 193: quorate.v1.Quorate.ListNodes:output_type -> quorate.v1.ListNodesReply
+	3,   // 194: quorate.v1.Quorate.AdmitNode:output_type -> quorate.v1.MutationReply
+	3,   // 195: quorate.v1.Quorate.RevokeSession:output_type -> quorate.v1.MutationReply
+	143, // 196: quorate.v1.Quorate.Status:output_type -> quorate.v1.StatusReply
+	144, // 197: quorate.v1.Quorate.ListWarnings:output_type -> quorate.v1.ListWarningsReply
+	145, // 198: quorate.v1.Quorate.GetHistory:output_type -> quorate.v1.GetHistoryReply
+	3,   // 199: quorate.v1.Quorate.ReportLag:output_type -> quorate.v1.MutationReply
+	146, // 200: quorate.v1.Quorate.TransferLeader:output_type -> quorate.v1.TransferLeaderReply
+	147, // 201: quorate.v1.Quorate.ChangeMembers:output_type -> quorate.v1.ChangeMembersReply
+	148, // 202: quorate.v1.Quorate.Contract:output_type -> quorate.v1.ContractReply
+	3,   // 203: quorate.v1.Quorate.ChangeAccess:output_type -> quorate.v1.MutationReply
+	26,  // 204: quorate.v1.Quorate.ListAccess:output_type -> quorate.v1.ListAccessReply
+	28,  // 205: quorate.v1.Quorate.ListChanges:output_type -> quorate.v1.ListChangesReply
+	30,  // 206: quorate.v1.Quorate.DecideChange:output_type -> quorate.v1.DecideChangeReply
+	32,  // 207: quorate.v1.Quorate.ProveTenure:output_type -> quorate.v1.ProveTenureReply
+	34,  // 208: quorate.v1.Quorate.ListKeys:output_type -> quorate.v1.ListKeysReply
+	35,  // 209: quorate.v1.Quorate.ListKeyHistory:output_type -> quorate.v1.ListKeyHistoryReply
+	39,  // 210: quorate.v1.Quorate.ReadRecord:output_type -> quorate.v1.ReadRecordReply
+	39,  // 211: quorate.v1.Quorate.QueryRecord:output_type -> quorate.v1.ReadRecordReply
+	41,  // 212: quorate.v1.Quorate.ProveRecord:output_type -> quorate.v1.ProveRecordReply
+	44,  // 213: quorate.v1.Quorate.StartOperation:output_type -> quorate.v1.StartOperationReply
+	3,   // 214: quorate.v1.Quorate.SteerOperation:output_type -> quorate.v1.MutationReply
+	3,   // 215: quorate.v1.Quorate.ReportStep:output_type -> quorate.v1.MutationReply
+	3,   // 216: quorate.v1.Quorate.CreateShards:output_type -> quorate.v1.MutationReply
+	51,  // 217: quorate.v1.Quorate.ListShards:output_type -> quorate.v1.ListShardsReply
+	3,   // 218: quorate.v1.Quorate.SteerShards:output_type -> quorate.v1.MutationReply
+	3,   // 219: quorate.v1.Quorate.HostShards:output_type -> quorate.v1.MutationReply
+	55,  // 220: quorate.v1.Quorate.TakeShards:output_type -> quorate.v1.TakeShardsReply
+	3,   // 221: quorate.v1.Quorate.FinishMerge:output_type -> quorate.v1.MutationReply
+	3,   // 222: quorate.v1.Quorate.HostReplicas:output_type -> quorate.v1.MutationReply
+	59,  // 223: quorate.v1.Quorate.ReportReplicas:output_type -> quorate.v1.ReportReplicasReply
+	149, // 224: quorate.v1.Quorate.WatchRoutes:output_type -> quorate.v1.RouteUpdate
+	62,  // 225: quorate.v1.Quorate.PageShards:output_type -> quorate.v1.PageShardsReply
+	64,  // 226: quorate.v1.Quorate.ListBlocked:output_type -> quorate.v1.ListBlockedReply
+	19,  // 227: quorate.v1.Quorate.AcceptLoss:output_type -> quorate.v1.RebalanceReply
+	3,   // 228: quorate.v1.Quorate.ResizeSet:output_type -> quorate.v1.MutationReply
+	3,   // 229: quorate.v1.Quorate.UpdateSetOptions:output_type -> quorate.v1.MutationReply
+	3,   // 230: quorate.v1.Quorate.ReleaseName:output_type -> quorate.v1.MutationReply
+	70,  // 231: quorate.v1.Quorate.GetOverload:output_type -> quorate.v1.GetOverloadReply
+	3,   // 232: quorate.v1.Quorate.PinMode:output_type -> quorate.v1.MutationReply
+	3,   // 233: quorate.v1.Quorate.LimitRate:output_type -> quorate.v1.MutationReply
+	74,  // 234: quorate.v1.Quorate.ListDivergences:output_type -> quorate.v1.ListDivergencesReply
+	3,   // 235: quorate.v1.Quorate.ReportTail:output_type -> quorate.v1.MutationReply
+	3,   // 236: quorate.v1.Quorate.SteerDivergence:output_type -> quorate.v1.MutationReply
+	150, // 237: quorate.v1.Quorate.GetTreeStatus:output_type -> quorate.v1.TreeStatusReply
+	151, // 238: quorate.v1.Quorate.ListTreeSessions:output_type -> quorate.v1.ListTreeSessionsReply
+	152, // 239: quorate.v1.Quorate.ListZnodes:output_type -> quorate.v1.ListZnodesReply
+	3,   // 240: quorate.v1.Quorate.ImportZnodes:output_type -> quorate.v1.MutationReply
+	44,  // 241: quorate.v1.Quorate.StartPacedOperation:output_type -> quorate.v1.StartOperationReply
+	78,  // 242: quorate.v1.Quorate.DescribeOperations:output_type -> quorate.v1.DescribeOperationsReply
+	3,   // 243: quorate.v1.Quorate.CancelOperation:output_type -> quorate.v1.MutationReply
+	3,   // 244: quorate.v1.Quorate.ExcludeNode:output_type -> quorate.v1.MutationReply
+	3,   // 245: quorate.v1.Quorate.ForgetAgent:output_type -> quorate.v1.MutationReply
+	85,  // 246: quorate.v1.Quorate.ListSetAgents:output_type -> quorate.v1.ListSetAgentsReply
+	83,  // 247: quorate.v1.Quorate.ListNodePrefixes:output_type -> quorate.v1.ListNodePrefixesReply
+	3,   // 248: quorate.v1.Quorate.OfferAgent:output_type -> quorate.v1.MutationReply
+	87,  // 249: quorate.v1.Quorate.TakeOrders:output_type -> quorate.v1.TakeOrdersReply
+	3,   // 250: quorate.v1.Quorate.EndStep:output_type -> quorate.v1.MutationReply
+	182, // [182:251] is the sub-list for method output_type
+	113, // [113:182] is the sub-list for method input_type
+	113, // [113:113] is the sub-list for extension type_name
+	113, // [113:113] is the sub-list for extension extendee
+	0,   // [0:113] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_service_proto_init() }
@@ -6912,7 +6994,8 @@ func file_quorate_v1_service_proto_init() {
 		(*ReportStepRequest_Running)(nil),
 	}
 	file_quorate_v1_service_proto_msgTypes[61].OneofWrappers = []any{}
-	file_quorate_v1_service_proto_msgTypes[86].OneofWrappers = []any{
+	file_quorate_v1_service_proto_msgTypes[66].OneofWrappers = []any{}
+	file_quorate_v1_service_proto_msgTypes[87].OneofWrappers = []any{
 		(*EndStepRequest_Done)(nil),
 		(*EndStepRequest_Failed)(nil),
 		(*EndStepRequest_NeedsOperator)(nil),
@@ -6923,7 +7006,7 @@ func file_quorate_v1_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_service_proto_rawDesc), len(file_quorate_v1_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   90,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -141,6 +141,7 @@ const (
 	Quorate_ListBlocked_FullMethodName         = "/quorate.v1.Quorate/ListBlocked"
 	Quorate_AcceptLoss_FullMethodName          = "/quorate.v1.Quorate/AcceptLoss"
 	Quorate_ResizeSet_FullMethodName           = "/quorate.v1.Quorate/ResizeSet"
+	Quorate_UpdateSetOptions_FullMethodName    = "/quorate.v1.Quorate/UpdateSetOptions"
 	Quorate_ReleaseName_FullMethodName         = "/quorate.v1.Quorate/ReleaseName"
 	Quorate_GetOverload_FullMethodName         = "/quorate.v1.Quorate/GetOverload"
 	Quorate_PinMode_FullMethodName             = "/quorate.v1.Quorate/PinMode"
@@ -266,6 +267,8 @@ type QuorateClient interface {
 	// Adds a named node to a set with one shard, or removes it, in one change. Other spare hosts of
 	// the set are drained, and as many replicas as before must confirm a write.
 	ResizeSet(ctx context.Context, in *ResizeSetRequest, opts ...grpc.CallOption) (*MutationReply, error)
+	// Replaces the options of a set. Since 0.5.0, at feature level 5.
+	UpdateSetOptions(ctx context.Context, in *UpdateSetOptionsRequest, opts ...grpc.CallOption) (*MutationReply, error)
 	// Frees the name of a node and of its agent for their next user.
 	ReleaseName(ctx context.Context, in *ReleaseNameRequest, opts ...grpc.CallOption) (*MutationReply, error)
 	// The cluster's mode, its reasons, and the rate limits.
@@ -810,6 +813,16 @@ func (c *quorateClient) ResizeSet(ctx context.Context, in *ResizeSetRequest, opt
 	return out, nil
 }
 
+func (c *quorateClient) UpdateSetOptions(ctx context.Context, in *UpdateSetOptionsRequest, opts ...grpc.CallOption) (*MutationReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MutationReply)
+	err := c.cc.Invoke(ctx, Quorate_UpdateSetOptions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *quorateClient) ReleaseName(ctx context.Context, in *ReleaseNameRequest, opts ...grpc.CallOption) (*MutationReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(MutationReply)
@@ -1122,6 +1135,8 @@ type QuorateServer interface {
 	// Adds a named node to a set with one shard, or removes it, in one change. Other spare hosts of
 	// the set are drained, and as many replicas as before must confirm a write.
 	ResizeSet(context.Context, *ResizeSetRequest) (*MutationReply, error)
+	// Replaces the options of a set. Since 0.5.0, at feature level 5.
+	UpdateSetOptions(context.Context, *UpdateSetOptionsRequest) (*MutationReply, error)
 	// Frees the name of a node and of its agent for their next user.
 	ReleaseName(context.Context, *ReleaseNameRequest) (*MutationReply, error)
 	// The cluster's mode, its reasons, and the rate limits.
@@ -1315,6 +1330,9 @@ func (UnimplementedQuorateServer) AcceptLoss(context.Context, *AcceptLossRequest
 }
 func (UnimplementedQuorateServer) ResizeSet(context.Context, *ResizeSetRequest) (*MutationReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResizeSet not implemented")
+}
+func (UnimplementedQuorateServer) UpdateSetOptions(context.Context, *UpdateSetOptionsRequest) (*MutationReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateSetOptions not implemented")
 }
 func (UnimplementedQuorateServer) ReleaseName(context.Context, *ReleaseNameRequest) (*MutationReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseName not implemented")
@@ -2221,6 +2239,24 @@ func _Quorate_ResizeSet_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Quorate_UpdateSetOptions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateSetOptionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QuorateServer).UpdateSetOptions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Quorate_UpdateSetOptions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QuorateServer).UpdateSetOptions(ctx, req.(*UpdateSetOptionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Quorate_ReleaseName_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReleaseNameRequest)
 	if err := dec(in); err != nil {
@@ -2781,6 +2817,10 @@ var Quorate_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResizeSet",
 			Handler:    _Quorate_ResizeSet_Handler,
+		},
+		{
+			MethodName: "UpdateSetOptions",
+			Handler:    _Quorate_UpdateSetOptions_Handler,
 		},
 		{
 			MethodName: "ReleaseName",

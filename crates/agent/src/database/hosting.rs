@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use quorate_client::api::GroupDetail;
 use quorate_client::{
-    ApiErrorKind, Client, Error, ErrorKind, GroupName, NodeName, ReplicaReport, Session,
-    SessionEvent, SessionKey, SessionOptions, Time, boot_time,
+    ApiErrorKind, Client, Error, ErrorKind, GroupName, ReplicaReport, Session, SessionEvent,
+    SessionKey, SessionOptions, Time, boot_time,
 };
-use quorate_failover::{Group, GroupAnswer, SetOptions};
+use quorate_failover::{Group, GroupAnswer};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::{FIRST_PRIMARY_LABEL, PAUSED_LABEL, WINNER_LABEL, setting};
 use crate::connection::with_cause;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -172,15 +171,10 @@ async fn host(
 }
 
 fn group_of(detail: GroupDetail) -> Group {
-    let (spec, state) = (&detail.group.spec, &detail.group.state);
-    let node_in = |label| NodeName::new(setting(spec, label)?).ok();
+    let state = &detail.group.state;
     let contenders = detail.contenders.into_iter();
     Group {
-        options: SetOptions {
-            first_primary: node_in(FIRST_PRIMARY_LABEL),
-            winner: node_in(WINNER_LABEL),
-            is_paused: setting(spec, PAUSED_LABEL).is_some(),
-        },
+        options: detail.group.options,
         tenure: Some((state.tenure_id(), state.token)),
         contenders: contenders
             .map(|contender| (contender.node, contender.spec.configuration.endpoints))

@@ -233,6 +233,12 @@ fn print_group(detail: &GroupDetail) -> anyhow::Result<()> {
         format!("spec revision  {}", view.spec_revision),
         format!("spec           {}", serde_json::to_string(&view.spec)?),
     ];
+    if !view.options.is_default() {
+        lines.push(format!(
+            "options        {}",
+            serde_json::to_string(&view.options)?
+        ));
+    }
     if let Some(cause) = &state.vacancy {
         lines.push(format!("last tenure    {}", word(cause)));
     }

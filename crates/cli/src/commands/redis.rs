@@ -14,12 +14,10 @@ mod winner;
 
 use std::time::{Duration, Instant};
 
-use quorate_agent::database::{
-    FIRST_PRIMARY_LABEL, PAUSED_LABEL, WINNER_LABEL, node_of, setting, shard_of,
-};
+use quorate_agent::database::{node_of, shard_of};
 use quorate_client::api::{AgentDetail, Done, GroupDetail};
 use quorate_client::{
-    ApiErrorKind, Client, GroupName, NodeHealth, NodeName, ReplicaStatus, ShardSpec,
+    ApiErrorKind, Client, GroupName, NodeHealth, NodeName, ReplicaStatus, SetOptions, ShardSpec,
 };
 
 use quorate_frontend::sets::{new_spec, sized};
@@ -164,19 +162,17 @@ impl Set {
         found.next().map(|it| it.spec).ok_or_else(|| self.unknown())
     }
 
-    /// Sets or removes labels that hold a set's options.
-    async fn set_labels(
+    async fn change_options(
         &self,
         client: &Client,
-        labels: &[(&str, Option<&str>)],
+        change: impl FnOnce(&mut SetOptions),
     ) -> anyhow::Result<Done> {
         let group = self.group(client).await?.group;
-        let (mut spec, revision) = (group.spec, Some(group.spec_revision));
-        for (label, value) in labels {
-            spec.prefer.retain(|(name, _)| name != label);
-            (spec.prefer).extend(value.map(|value| ((*label).into(), value.into())));
-        }
-        Ok(client.update_group(&self.shard, spec, revision).await?)
+        let (mut options, revision) = (group.options, Some(group.spec_revision));
+        change(&mut options);
+        Ok(client
+            .update_set_options(&self.name, options, revision)
+            .await?)
     }
 
     /// Waits until the shard's replicas satisfy `is_done`.
@@ -264,7 +260,7 @@ impl RedisArgs {
 
 /// Whether a set was made by `redis create`.
 pub(super) fn is_managed(spec: &ShardSpec) -> bool {
-    setting(&spec.group, FIRST_PRIMARY_LABEL).is_some()
+    spec.group.is_database()
 }
 
 async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
@@ -356,7 +352,7 @@ async fn await_promotion(
 }
 
 async fn check_not_paused(set: &Set, client: &Client) -> anyhow::Result<()> {
-    if setting(&set.group(client).await?.group.spec, PAUSED_LABEL).is_none() {
+    if !set.group(client).await?.group.options.is_paused {
         return Ok(());
     }
     let failure = Failure::new(Code::Failed, format!("`{}` is paused", set.name));
@@ -372,11 +368,13 @@ async fn pause(context: &Context, args: &SetArgs, is_paused: bool) -> anyhow::Re
     if args.careful.dry_run {
         return context.say(&format!("would {what} `{}`", set.name));
     }
-    let labels: &[_] = match is_paused {
-        true => &[(PAUSED_LABEL, Some("true"))],
-        false => &[(PAUSED_LABEL, None), (WINNER_LABEL, None)],
+    let change = |options: &mut SetOptions| {
+        options.is_paused = is_paused;
+        if !is_paused {
+            options.winner = None;
+        }
     };
-    let done = set.set_labels(&client, labels).await?;
+    let done = set.change_options(&client, change).await?;
     context.done(
         &done,
         &format!("the agents of `{}` {what} within a second", set.name),

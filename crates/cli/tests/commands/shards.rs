@@ -196,3 +196,42 @@ fn set_with_fixed_slots_is_split_only_after_a_change() {
     store.shards("split store/0000 --yes").ok();
     store.until("it is split", is_whole(5));
 }
+
+#[test]
+fn options_of_a_set_outlast_updates_of_its_shard_and_the_rise_to_level_5() {
+    let mut cluster = Cluster::of(1);
+    cluster.environment = vec![("QUORATE_FEATURE_LEVEL_MAX", "4".into())];
+    let mut cluster = cluster.started(&[]);
+    let run = |cluster: &Cluster, line: &str| cluster.run(&Vec::from_iter(line.split(' '))).ok();
+    let json = |cluster: &Cluster, line: &str| -> Value {
+        serde_json::from_str(&run(cluster, &format!("{line} -o json"))).unwrap()
+    };
+    let shard = |cluster: &Cluster| json(cluster, "group show db/0000")["group"].clone();
+    run(&cluster, "shards create db --count 1");
+    run(&cluster, "redis recovery db automatic");
+    for (level, zone) in [(4, "a"), (5, "b")] {
+        eventually("the level is in force", || {
+            (json(&cluster, "status")["feature_level"]["in_force"] == level).then_some(())
+        });
+        run(&cluster, "redis pause db");
+        run(
+            &cluster,
+            &format!("group update db/0000 --prefer zone={zone}"),
+        );
+        let paused = shard(&cluster);
+        assert_eq!(
+            paused["spec"]["prefer"],
+            serde_json::json!([["zone", zone]])
+        );
+        assert_eq!(paused["options"]["is_paused"], true, "level {level}");
+        run(&cluster, "redis resume db");
+        let options = &shard(&cluster)["options"];
+        assert_eq!([&options["is_paused"], &options["recovers"]], [false, true]);
+        if level == 4 {
+            cluster.kill_server(0);
+            cluster.environment.clear();
+            cluster.start_server(0);
+            cluster.wait_ready();
+        }
+    }
+}

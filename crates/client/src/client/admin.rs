@@ -14,7 +14,7 @@ use quorate_wire::api::{
     GroupSpec, ListAccess, ListChanges, ListGroups, ListKeys, MemberChange, Membership, Moving,
     NodeAdmission, NodeList, OperationStarted, ProveRecord, ProveTenure, ProvenRecord, ReadRecord,
     Rebalance, RecordPage, RecordProof, ReportStep, RevokeSession, ServerStatus, StartOperation,
-    SteerOperation, Subject, TransferGroup, TransferLeader, TransferMode, UpdateGroup, Warning,
+    SteerOperation, Subject, TransferGroup, TransferLeader, TransferMode, Warning,
 };
 use quorate_wire::{ApiClient, ProofKeys};
 
@@ -79,27 +79,6 @@ impl Client {
             }
         }
         Ok(())
-    }
-
-    /// Replaces a group's spec, provided that it was last changed at `expected`.
-    ///
-    /// # Errors
-    /// `Conflict`: it was changed since; read it again. `Invalid`: no such group, or the spec is
-    /// out of bounds. `Unknown`: it may have been applied.
-    pub async fn update_group(
-        &self,
-        group: &GroupName,
-        spec: GroupSpec,
-        expected: Option<Revision>,
-    ) -> Result<Done, Error> {
-        let what = format!("update group {group:?}");
-        let request = |mutation| UpdateGroup {
-            mutation,
-            group: group.clone(),
-            spec,
-            expected,
-        };
-        self.change(&what, ApiClient::update_group, request).await
     }
 
     /// Deletes a group. It disappears once its tenure has ended.

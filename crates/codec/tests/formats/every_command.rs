@@ -9,7 +9,7 @@ use quorate_types::{LogIndex, OperationOrder, Term};
 
 use crate::commands::envelope;
 use crate::variants::missing_variants;
-use crate::{golden_folder, golden_text, hex, level2, level3, level4, unhex};
+use crate::{golden_folder, golden_text, hex, level2, level3, level4, level5, unhex};
 
 fn check_golden(file: &str, commands: Vec<Command>) {
     let entry = |command| Entry {
@@ -61,6 +61,11 @@ fn commands_of_level_3_are_written_and_read_as_ever() {
 #[test]
 fn commands_of_level_4_are_written_and_read_as_ever() {
     check_golden("commands_v7.txt", level4::commands());
+}
+
+#[test]
+fn commands_of_level_5_are_written_and_read_as_ever() {
+    check_golden("commands_v8.txt", level5::commands());
 }
 
 #[test]

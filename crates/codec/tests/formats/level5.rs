@@ -1,20 +1,36 @@
-//! The snapshot of feature level 5, which has sections.
+//! The commands and the snapshot of feature level 5, which has sections.
 
 use quorate_codec::{CodecError, decode_snapshot, encode_snapshot};
-use quorate_coord::{Command, ImageError, State};
-use quorate_types::FeatureLevel;
+use quorate_coord::{Command, ImageError, ShardCommand, State};
+use quorate_types::{FeatureLevel, GroupName, Revision, SetOptions};
 
 use crate::level3::apply;
-use crate::values::meta;
+use crate::values::{meta, node};
 use crate::{golden, hex, level4};
 
 const LEVEL: FeatureLevel = FeatureLevel(5);
 const RAISE: Command = Command::RaiseFeatureLevel { level: LEVEL };
 
+pub(crate) fn commands() -> Vec<Command> {
+    vec![RAISE, update_options(Some(Revision(7)))]
+}
+
+fn update_options(expected: Option<Revision>) -> Command {
+    let mut options = SetOptions::default();
+    (options.recovers, options.is_paused) = (true, true);
+    options.first_primary = Some(node().name);
+    Command::Shards(ShardCommand::UpdateOptions {
+        set: GroupName::new("logs").unwrap(),
+        options,
+        expected,
+    })
+}
+
 /// The state of level 4, with a value in each field that level 5 adds.
 fn state() -> State {
     let mut state = level4::state();
     apply(&mut state, RAISE).unwrap();
+    apply(&mut state, update_options(None)).unwrap();
     state
 }
 

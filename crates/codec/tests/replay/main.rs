@@ -14,6 +14,7 @@ mod probes;
 mod queries;
 mod recording;
 mod results;
+mod rise;
 mod run;
 mod walks;
 

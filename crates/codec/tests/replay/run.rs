@@ -12,7 +12,7 @@ use quorate_types::{DriftBound, Principal, WallTime};
 
 use crate::recording::Step;
 use crate::results::Results;
-use crate::{probes, queries, walks};
+use crate::{probes, queries, rise, walks};
 
 /// A checkpoint is due after this many points. Busy stretches of a log get more checkpoints.
 const CHECKPOINT_POINTS: usize = 32;
@@ -153,4 +153,5 @@ pub(crate) fn run(steps: &[Step], results: &mut Results<'_>) {
             points = 0;
         }
     }
+    rise::check(&cluster);
 }

@@ -77,6 +77,9 @@ impl State {
             Command::Auth { change, .. } => {
                 self.enforcing_effort(command) + self.auth().effort(change)
             }
+            Command::RaiseFeatureLevel { level } if Rule::SetOptions.holds_at(*level) => {
+                self.enforcing_effort(command) + self.shards.count()
+            }
             Command::Access { .. } | Command::RaiseFeatureLevel { .. } => {
                 self.enforcing_effort(command)
             }

@@ -17,6 +17,7 @@ use crate::command::validate::at_most;
 use crate::kv::{AuthChange, KeyRange};
 use crate::operations::command::OperationCommand;
 use crate::reply::Rejection;
+use crate::shards::command::ShardCommand;
 
 /// Keeps an item of the audit log within one message, beside its subjects.
 const DETAIL_BYTES_MAX: usize = 256 * 1024;
@@ -178,7 +179,7 @@ impl AuditReader<'_> {
             Command::CreateGroups { groups } => of_new_groups(groups),
             Command::UpdateGroup { group, spec, .. } => self.policy.groups.get(group).map_or_else(
                 || Field::chosen(spec),
-                |group| of_spec_change(&group.spec, spec),
+                |group| of_spec_change(&self.policy.shards.spec_before(group, spec), spec),
             ),
             Command::CreateShards { spec, .. } => [
                 Field::chosen(&without_group(spec)),
@@ -188,13 +189,16 @@ impl AuditReader<'_> {
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
             } => {
-                let old = self.policy.shards.spec_of(set).cloned().unwrap_or_default();
+                let old = self.policy.shards.labelled_spec(set).unwrap_or_default();
                 [
                     Field::changed(&without_group(&old), &without_group(spec)),
                     of_spec_change(&old.group, &spec.group),
                     of_acks_change(&old, spec),
                 ]
                 .concat()
+            }
+            Command::Shards(ShardCommand::UpdateOptions { set, options, .. }) => {
+                Field::changed(&self.policy.shards.set_options(set), options)
             }
             Command::Operations(OperationCommand::Cancel(number)) => {
                 let mut all = self.operations.iter();

@@ -18,6 +18,7 @@ use crate::kv::group_key::GROUP_KEYS_PREFIX;
 use crate::kv::{KvCaller, KvChange, KvStore};
 use crate::level::{Now, Rule};
 use crate::reply::{Outcome, Rejection};
+use crate::shards::ShardStore;
 use crate::tree::TreeStore;
 
 /// About the most bytes of names in one item, so that it fits into a message.
@@ -43,6 +44,7 @@ struct Noted {
 pub(crate) struct AuditWriter<'a> {
     pub(crate) record: &'a mut Arc<RecordStore>,
     pub(crate) groups: &'a GroupStore,
+    pub(crate) shards: &'a ShardStore,
     pub(crate) kv: &'a KvStore,
     pub(crate) tree: &'a TreeStore,
     /// The entry's index and term.
@@ -431,7 +433,7 @@ fn move_of(writer: &AuditWriter<'_>, event: &Event) -> Option<Move> {
             if (*from, *cause) == (Phase::Active, Cause::Released)
                 && writer.now.has(Rule::AuditDatabaseFailures)
                 && (writer.groups.get(&tenure.key.group))
-                    .is_some_and(|group| group.spec.is_database()) =>
+                    .is_some_and(|group| writer.shards.is_database(group)) =>
         {
             Moved::Ended {
                 cause: Cause::Failed,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use quorate_text::{Message, Quantity};
 use quorate_types::{
     Action, Cause, ContenderSpec, GroupKey, GroupName, GroupSpec, NodeName, Phase, Principal,
-    ProposedConfiguration, Revision, SessionKey,
+    ProposedConfiguration, Revision, SessionKey, SetOptions,
 };
 
 use crate::command::validate;
@@ -90,7 +90,11 @@ impl GroupStore {
         }
     }
 
-    fn expect_revision(&self, id: GroupId, expected: Option<Revision>) -> Result<(), Rejection> {
+    pub(crate) fn expect_revision(
+        &self,
+        id: GroupId,
+        expected: Option<Revision>,
+    ) -> Result<(), Rejection> {
         let group = self.by_id(id);
         match expected {
             Some(expected) if expected != group.spec_revision => Err(Rejection::RevisionMismatch {
@@ -181,6 +185,11 @@ impl GroupWriter<'_> {
         if self.groups.by_id(id).spec == spec {
             return done();
         }
+        self.revise_spec(cx, id, spec);
+        done()
+    }
+
+    fn revise_spec(&mut self, cx: &mut Context<'_>, id: GroupId, spec: Arc<GroupSpec>) {
         let revision = self.now.revision_next();
         self.edit(id, |group| {
             group.spec = spec;
@@ -191,7 +200,24 @@ impl GroupWriter<'_> {
         });
         cx.dirty.insert(id);
         self.groups.balance.trigger();
-        done()
+    }
+
+    /// Announces a change of a shard's options like one of its spec, unless this apply has done so.
+    pub(crate) fn touch_spec(&mut self, cx: &mut Context<'_>, id: GroupId) {
+        let group = self.groups.by_id(id);
+        if group.spec_revision < self.now.revision_next() {
+            self.revise_spec(cx, id, Arc::clone(&group.spec));
+        }
+    }
+
+    /// Removes the labels of options from a shard's spec, without an event.
+    pub(crate) fn take_option_labels(&mut self, id: GroupId) -> SetOptions {
+        let mut spec = GroupSpec::clone(&self.groups.by_id(id).spec);
+        let options = SetOptions::take_labels(&mut spec);
+        if options.is_some() {
+            self.edit(id, |group| group.spec = Arc::new(spec));
+        }
+        options.unwrap_or_default()
     }
 
     pub(crate) fn delete_group(

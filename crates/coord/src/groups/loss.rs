@@ -3,7 +3,7 @@
 
 use quorate_record::{Change, Subject};
 use quorate_text::Message;
-use quorate_types::{DataPosition, GroupName, NodeName, Phase, RECOVERY_LABEL, Revision};
+use quorate_types::{DataPosition, GroupName, NodeName, Phase, Revision};
 
 use crate::context::Context;
 use crate::groups::elect::{Bid, best};
@@ -110,8 +110,7 @@ impl<'a> GroupReader<'a> {
     /// The survivor of a replica set that recovers by itself, once waiting can gain nothing: every
     /// node that may have acknowledged a write has answered, with a position that it trusts.
     pub(super) fn recovers_by(&self, group: &'a Group) -> Option<Bid> {
-        let is_wanted = (group.spec.prefer.iter()).any(|(label, _)| label == RECOVERY_LABEL);
-        if !is_wanted || !self.now.has(Rule::SetsRecover) {
+        if !self.shards.recovers(group) || !self.now.has(Rule::SetsRecover) {
             return None;
         }
         let poll = self.poll(group, true);

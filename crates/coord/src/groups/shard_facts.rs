@@ -15,6 +15,9 @@ pub(crate) trait ShardFacts {
 
     fn has_replica_set(&self, id: GroupId) -> bool;
 
+    /// Whether a shard's replica set may elect the newest remaining data by itself.
+    fn recovers(&self, group: &Group) -> bool;
+
     /// The shards of a set, in order of creation.
     fn shards_of(&self, set: &GroupName) -> Vec<GroupId>;
 

@@ -21,7 +21,7 @@ impl Policy<'_> {
         // It has the lowest slots, so no merge ends it.
         let first_shard = |set: &GroupName| GroupName::new(&format!("{set}/0000")).ok();
         let of_set = |set: &GroupName| Basis {
-            spec: self.shards.spec_of(set).cloned(),
+            spec: self.shards.labelled_spec(set),
             ..first_shard(set)
                 .map(|name| of_group(&name))
                 .unwrap_or_default()
@@ -57,14 +57,16 @@ impl Policy<'_> {
                 ShardOrder::Drain { .. } | ShardOrder::Fill { .. } => Basis::default(),
             },
             Command::Shards(ShardCommand::Resize(it)) => {
-                // The pause of a managed database is a setting of its only shard.
+                // It lapses with a change of any option, such as a pause.
                 let shard = first_shard(&it.set).and_then(|name| self.groups.get(&name));
                 let mut basis = of_set(&it.set);
                 if let Some((spec, shard)) = basis.spec.as_mut().zip(shard) {
                     spec.group.prefer.clone_from(&shard.spec.prefer);
+                    self.shards.options_of(shard).write_labels(&mut spec.group);
                 }
                 basis
             }
+            Command::Shards(ShardCommand::UpdateOptions { set, .. }) => of_set(set),
             Command::Shards(ShardCommand::AcceptLoss { name, .. }) => {
                 match self.shards.spec_of(name) {
                     Some(_) => of_set(name),

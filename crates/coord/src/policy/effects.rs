@@ -128,6 +128,12 @@ impl Policy<'_> {
             Command::SteerShards {
                 order: ShardOrder::Drain { .. } | ShardOrder::Move { .. },
             } => vec![Action::Drain],
+            // The same change by an order would be named `Operate`.
+            Command::Shards(ShardCommand::UpdateOptions { set, options, .. })
+                if self.shards.set_options(set).has_fixed_slots != options.has_fixed_slots =>
+            {
+                vec![Action::Operate, Action::ForcedTransfer, Action::Drain]
+            }
             command if self.changes_guarded_settings(command) => {
                 vec![Action::ForcedTransfer, Action::Drain]
             }
@@ -149,13 +155,19 @@ impl Policy<'_> {
 
     fn changes_guarded_settings(&self, command: &Command) -> bool {
         match command {
-            Command::UpdateGroup { group, spec, .. } => (self.groups.get(group))
-                .is_some_and(|group| guarded_part(&group.spec) != guarded_part(spec)),
+            Command::UpdateGroup { group, spec, .. } => {
+                (self.groups.get(group)).is_some_and(|group| {
+                    guarded_part(&self.shards.spec_before(group, spec)) != guarded_part(spec)
+                })
+            }
             Command::SteerShards {
                 order: ShardOrder::Change { set, spec },
-            } => (self.shards.spec_of(set))
-                .is_some_and(|old| guarded_part_of_set(old) != guarded_part_of_set(spec)),
+            } => (self.shards.labelled_spec(set))
+                .is_some_and(|old| guarded_part_of_set(&old) != guarded_part_of_set(spec)),
             Command::Shards(ShardCommand::Resize(_)) => true,
+            Command::Shards(ShardCommand::UpdateOptions { set, options, .. }) => {
+                self.shards.set_options(set) != *options
+            }
             _ => false,
         }
     }

@@ -47,6 +47,10 @@ impl ShardFacts for ShardStore {
         self.replica_sets.memberships.contains_key(&id)
     }
 
+    fn recovers(&self, group: &Group) -> bool {
+        self.options_of(group).recovers
+    }
+
     fn shards_of(&self, set: &GroupName) -> Vec<GroupId> {
         let shards = self.by_id.iter().filter(|(_, shard)| shard.set == *set);
         shards.map(|(id, _)| *id).collect()

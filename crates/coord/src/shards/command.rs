@@ -3,7 +3,8 @@
 use quorate_record::Subject;
 use quorate_text::Message;
 use quorate_types::{
-    Action, FeatureLevel, GroupName, ReplicaReport, Revision, SessionKey, ShardKey,
+    Action, FeatureLevel, GroupName, ReplicaReport, Revision, SessionKey, SetOptions, ShardKey,
+    heap_bytes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +47,15 @@ pub enum ShardCommand {
     },
     /// Adds or removes a named node.
     Resize(Resize),
+    /// Replaces a set's options.
+    UpdateOptions {
+        /// The set.
+        set: GroupName,
+        /// Its new options.
+        options: SetOptions,
+        /// If given, the spec of the set's first shard must have this revision.
+        expected: Option<Revision>,
+    },
 }
 
 impl Subcommand for ShardCommand {
@@ -59,6 +69,7 @@ impl Subcommand for ShardCommand {
             | Self::Report { .. }
             | Self::AcceptLoss { .. }
             | Self::Resize(_) => Rule::ReplicaSets.level(),
+            Self::UpdateOptions { .. } => Rule::SetOptions.level(),
         }
     }
 
@@ -66,6 +77,7 @@ impl Subcommand for ShardCommand {
         match self {
             Self::Planned(_) => Needs::Nothing,
             Self::Resize(it) => Needs::Right(Action::Operate, it.set.as_str()),
+            Self::UpdateOptions { set, .. } => Needs::Right(Action::UpdateGroup, set.as_str()),
             Self::HostReplicas { session, .. } | Self::Report { session, .. } => {
                 Needs::Session(*session)
             }
@@ -87,6 +99,10 @@ impl Subcommand for ShardCommand {
                 };
                 Some((what, subjects))
             }
+            Self::UpdateOptions { set, .. } => {
+                let subjects = vec![Subject::Group(set.clone())];
+                Some((Message::UpdateSetOptions { set: set.clone() }, subjects))
+            }
             Self::AcceptLoss { name, .. } => {
                 let subjects = vec![Subject::Group(name.clone())];
                 Some((Message::AcceptLoss { name: name.clone() }, subjects))
@@ -103,6 +119,7 @@ impl Subcommand for ShardCommand {
             Self::Report { reports, .. } => reports.iter().map(report_bytes).sum(),
             Self::AcceptLoss { name, .. } => name.as_str().len(),
             Self::Resize(it) => it.set.as_str().len() + it.node.as_str().len(),
+            Self::UpdateOptions { set, options, .. } => set.as_str().len() + heap_bytes(options),
         }
     }
 }
@@ -113,7 +130,10 @@ impl ShardCommand {
         match self {
             Self::Planned(actions) => actions.len(),
             Self::Report { reports, .. } => reports.len(),
-            Self::HostReplicas { .. } | Self::AcceptLoss { .. } | Self::Resize(_) => shards.count(),
+            Self::HostReplicas { .. }
+            | Self::AcceptLoss { .. }
+            | Self::Resize(_)
+            | Self::UpdateOptions { .. } => shards.count(),
         }
     }
 
@@ -140,6 +160,11 @@ impl ShardCommand {
             }
             Self::AcceptLoss { name, seen } => writer.group_writer().accept_loss(cx, name, *seen),
             Self::Resize(resize) => writer.resize_set(cx, resize),
+            Self::UpdateOptions {
+                set,
+                options,
+                expected,
+            } => writer.update_options(cx, set, options, *expected),
         }
     }
 }

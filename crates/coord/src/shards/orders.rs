@@ -34,7 +34,7 @@ fn check_spec(spec: &ShardSpec) -> Result<(), Rejection> {
 }
 
 /// `own`, with the fields that differ between `old` and `new` taken from `new`. It keeps its
-/// reserved labels, such as a pause.
+/// reserved labels, which at level 4 hold its options.
 fn with_changes(own: &GroupSpec, old: &GroupSpec, new: &GroupSpec) -> GroupSpec {
     macro_rules! merged {
         ($($field:ident),*) => {
@@ -130,7 +130,8 @@ impl ShardReader<'_> {
     /// A shard whose slots may change. An operation's steps for it would miss the keys that move.
     fn find_reshardable(&self, name: &GroupName) -> Result<(GroupId, Arc<Shard>), Rejection> {
         let (_, shard) = self.find_shard(name)?;
-        if self.now.has(Rule::FixedSlots) && self.shards.sets[&shard.set].spec.has_fixed_slots() {
+        let spec = self.shards.labelled_spec(&shard.set);
+        if self.now.has(Rule::FixedSlots) && spec.is_some_and(|spec| spec.has_fixed_slots()) {
             return Err(cannot(name, Message::FixedSlots));
         }
         let found = self.find_settled(name)?;
@@ -150,6 +151,8 @@ impl ShardWriter<'_> {
         count: u32,
         spec: &ShardSpec,
     ) -> Outcome {
+        let spec = &mut spec.clone();
+        let options = self.take_options(&mut spec.group);
         within(Quantity::Shards, count, 1, SHARDS_MAX)?;
         let name_bytes = set.as_str().len();
         within(Quantity::SetNameSize, name_bytes, 1, NAME_BYTES_MAX - 8)?;
@@ -189,12 +192,20 @@ impl ShardWriter<'_> {
             self.file_shard(id, shard);
             self.found_membership(cx, id);
         }
+        self.change_options(cx, set, options.unwrap_or_default());
         done()
     }
 
     pub(crate) fn steer_shards(&mut self, cx: &mut Context<'_>, order: &ShardOrder) -> Outcome {
         match order {
-            ShardOrder::Change { set, spec } => self.change_shards(cx, set, spec)?,
+            ShardOrder::Change { set, spec } => {
+                let (mut spec, mut options) = (spec.clone(), self.shards.set_options(set));
+                // Of the options, such an order only changes the fixed slots.
+                let stated = self.take_options(&mut spec.group);
+                options.has_fixed_slots = stated.is_some_and(|stated| stated.has_fixed_slots);
+                self.change_shards(cx, set, &spec)?;
+                self.change_options(cx, set, options);
+            }
             ShardOrder::Rebalance { set } => {
                 let found = self.set_mut(set);
                 let found = found.ok_or_else(|| Rejection::UnknownShards { set: set.clone() })?;
@@ -218,6 +229,7 @@ impl ShardWriter<'_> {
                 }
                 let store = Arc::make_mut(self.shards);
                 store.sets.remove(set);
+                store.options.remove(set);
                 store.requests.forget(set);
                 // A set that is created again has replica sets from the start, for the nodes that
                 // still host this one.
@@ -338,8 +350,9 @@ impl ShardWriter<'_> {
         let (id, shard) = self.reader().find_reshardable(name)?;
         let set = &self.shards.sets[&shard.set];
         // No agent would load the new half.
-        if self.now.has(Rule::ReshardingChecks) && set.spec.group.reserved_labels().next().is_some()
-        {
+        let is_managed = set.spec.group.reserved_labels().next().is_some()
+            || !self.shards.set_options(&shard.set).is_default();
+        if self.now.has(Rule::ReshardingChecks) && is_managed {
             return Err(cannot(name, Message::ManagedDatabase));
         }
         let count = self.shards.shards_of(&shard.set).len();

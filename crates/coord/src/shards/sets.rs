@@ -171,7 +171,7 @@ impl<'a> ShardReader<'a> {
     }
 
     /// Refuses a policy for one shard. W follows the set's spec, so it would have no effect.
-    pub(crate) fn check_policy_of_shard(
+    pub(super) fn check_policy_of_shard(
         &self,
         name: &GroupName,
         spec: &GroupSpec,

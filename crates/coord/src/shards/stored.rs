@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_types::{ClusterTime, GroupName, NodeName, Revision};
+use quorate_types::{ClusterTime, GroupName, NodeName, Revision, SetOptions};
 use serde::{Deserialize, Serialize};
 
 use crate::groups::GroupId;
@@ -27,6 +27,7 @@ pub(crate) struct V1 {
     pub(crate) replica_sets: SetStore,
     pub(crate) removed: bounded::Map<GroupId, Vec<NodeName>>,
     pub(crate) losses: bounded::Map<NodeName, Losses>,
+    options: bounded::Map<GroupName, SetOptions>,
 }
 
 impl From<&ShardStore> for V1 {
@@ -42,6 +43,7 @@ impl From<&ShardStore> for V1 {
             replica_sets: store.replica_sets.clone(),
             removed: bounded::Map(store.removed.clone()),
             losses: bounded::Map(store.losses.clone()),
+            options: bounded::Map(store.options.clone()),
         }
     }
 }
@@ -59,6 +61,7 @@ impl From<V1> for ShardStore {
             replica_sets: stored.replica_sets,
             removed: stored.removed.0,
             losses: stored.losses.0,
+            options: stored.options.0,
             index: Index::default(),
         }
     }

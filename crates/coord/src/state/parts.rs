@@ -251,6 +251,7 @@ impl State {
             now: self.now(),
             record: &mut self.record,
             groups: &self.groups,
+            shards: &self.shards,
             kv: &self.kv,
             tree: &self.tree,
             applied: (self.applied_index, self.applied_term),

@@ -39,6 +39,7 @@ pub(super) fn group_view(state: &coord::State, group: &coord::Group) -> api::Gro
         deleting: group.deleting,
         fault_reports: u32::try_from(state.group_reader().fault_reports(group).count())
             .unwrap_or(u32::MAX),
+        options: state.shards().options_of(group),
     }
 }
 

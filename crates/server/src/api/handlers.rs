@@ -307,6 +307,19 @@ impl NativeApi {
         self.done(caller, request.mutation, command).await
     }
 
+    pub(super) async fn update_set_options(
+        &self,
+        caller: &Caller,
+        request: api::UpdateSetOptions,
+    ) -> Result<Done, ApiError> {
+        let command = Command::Shards(quorate_coord::ShardCommand::UpdateOptions {
+            set: request.set,
+            options: request.options,
+            expected: request.expected,
+        });
+        self.done(caller, request.mutation, command).await
+    }
+
     pub(super) async fn pin_mode(
         &self,
         caller: &Caller,

@@ -42,10 +42,10 @@ pub(super) fn overview(state: &State, caller: &Caller) -> (Vec<ShardSetView>, Ve
         .shards()
         .sets()
         .filter(|it| is_visible(it.0))
-        .map(|(name, set)| {
+        .map(|(name, _)| {
             let view = ShardSetView {
                 set: name.clone(),
-                spec: set.spec.clone(),
+                spec: (state.shards().labelled_spec(name)).expect("it was just listed"),
                 shards: 0,
                 moving: 0,
                 unled: 0,

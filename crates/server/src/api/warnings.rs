@@ -11,14 +11,8 @@ use crate::history::interruptions::left_by_a_crash;
 use crate::operation_watch::OperationHealth;
 use crate::publish::Version;
 
-/// `quorate redis pause` puts this among the preferred labels of a set's group.
-const PAUSED_LABEL: &str = "quorate/paused";
 /// How long a recovery is named, if its tenure lasts.
 const RECOVERY_SHOWN_MS: u64 = 3_600_000;
-
-pub(super) fn is_paused(group: &Group) -> bool {
-    group.spec.prefer.iter().any(|it| it.0 == PAUSED_LABEL)
-}
 
 /// Such a group still has its leader, so nothing else would show it. Every role may read a status,
 /// so this names no group.
@@ -26,7 +20,7 @@ fn of_stalled_databases(api: &super::NativeApi, state: &State) -> Option<Warning
     let stalled = api.history.stalled_databases(state);
     let mut groups =
         (stalled.iter().flat_map(|it| &it.tenures)).filter_map(|it| state.group(&it.0));
-    let way_out = match groups.any(is_paused) {
+    let way_out = match groups.any(|group| state.shards().options_of(group).is_paused) {
         true => "a paused set does not fail over; see `quorate redis list`",
         false => "see `quorate redis list`",
     };

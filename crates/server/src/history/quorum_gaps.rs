@@ -284,7 +284,7 @@ impl Gap {
         after_ms: impl Fn(ClusterTime) -> u64,
     ) -> Option<Lapse> {
         // A managed database goes on without the servers.
-        if group.spec.is_database() {
+        if state.shards().is_database(group) {
             return None;
         }
         let was_led = |at: Option<ClusterTime>| at.is_some_and(|at| at <= self.ended_at);

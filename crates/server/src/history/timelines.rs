@@ -85,7 +85,9 @@ impl History {
 fn is_database(state: &State, node: &NodeName) -> bool {
     let session = state.node(node).and_then(|node| node.session);
     let mut groups = (session.into_iter()).flat_map(|id| state.groups().contended_by(id));
-    groups.next().is_some_and(|group| group.spec.is_database())
+    groups
+        .next()
+        .is_some_and(|group| state.shards().is_database(group))
 }
 
 /// Follows the health that agents report.

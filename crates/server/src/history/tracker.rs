@@ -132,7 +132,7 @@ impl Tracker {
             ending: if is_sick { Cause::Failed } else { cause },
             was_draining: from == Phase::Draining,
             ttl_ms: tenure.holder.map_or(0, |id| self.sessions.ttl_ms(id)),
-            is_database: group.is_some_and(|group| group.spec.is_database()),
+            is_database: group.is_some_and(|group| at.state.shards().is_database(group)),
         }
     }
 
@@ -143,7 +143,8 @@ impl Tracker {
         let is_power_cut = |group: &Group| {
             let within_ms =
                 expired_within_ms(tenure.holder.map_or(0, |it| self.sessions.ttl_ms(it)));
-            group.spec.is_database() && lock(&at.history.gaps).is_recent(within_ms, at.now_ms)
+            at.state.shards().is_database(group)
+                && lock(&at.history.gaps).is_recent(within_ms, at.now_ms)
         };
         // A job that is done leaves its group on purpose.
         let is_over = |group: &Group| {

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use quorate_coord::{Command, NodeSpec, ShardCommand};
 use quorate_failover::{
-    Group, GroupAnswer, Host, Input, Manager, Order, Outage, Output, SetOptions, Settings, View,
+    Group, GroupAnswer, Host, Input, Manager, Order, Outage, Output, Settings, View,
 };
 use quorate_types::{
     Cause, ContractVersion, DirectiveKind, FencingToken, NodeName, ReplicaDirective, Report,
-    SessionKey, TenureId, Time,
+    SessionKey, SetOptions, TenureId, Time,
 };
 
 use super::access::Access;
@@ -364,11 +364,10 @@ impl World {
             let node = state.session(*session)?.node.clone()?;
             Some((node, contender.configuration.endpoints.clone()))
         });
+        let mut options = SetOptions::default();
+        options.first_primary = Some(self.hosts[0].name.clone());
         Group {
-            options: SetOptions {
-                first_primary: Some(self.hosts[0].name.clone()),
-                ..SetOptions::default()
-            },
+            options,
             tenure: group.tenure_key().map(|tenure| (tenure, group.token_last)),
             contenders: contenders.collect(),
         }

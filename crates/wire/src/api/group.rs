@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_types::{FencingToken, GroupName, NodeName, Revision, SessionId, TenureNumber};
+use quorate_types::{
+    FencingToken, GroupName, NodeName, Revision, SessionId, SetOptions, TenureNumber,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -103,6 +105,9 @@ pub struct GroupView {
     pub deleting: bool,
     /// How many contenders currently report the holder as faulty.
     pub fault_reports: u32,
+    /// For a shard: the options of its set.
+    #[serde(default, skip_serializing_if = "SetOptions::is_default")]
+    pub options: SetOptions,
 }
 
 /// A contender of a group.

@@ -2,7 +2,7 @@
 
 use quorate_types::{
     DataPosition, DirectiveSeq, DriftBound, GroupName, NodeName, ReplicaDirective, ReplicaReport,
-    Revision, Route, SessionKey, ShardId, ShardKey, StandingTenure,
+    Revision, Route, SessionKey, SetOptions, ShardId, ShardKey, StandingTenure,
 };
 use serde::Serialize;
 
@@ -210,5 +210,19 @@ extensible! {
         is_added: bool,
         /// How many replicas the set has afterwards.
         replicas: u32,
+    }
+}
+
+extensible! {
+    /// Replaces the options of a set.
+    UpdateSetOptions {
+        /// The part that all changes have.
+        mutation: Mutation,
+        /// The set.
+        set: GroupName,
+        /// Its new options.
+        options: SetOptions,
+        /// If given, the spec of the set's first shard must have this revision.
+        expected: Option<Revision>,
     }
 }

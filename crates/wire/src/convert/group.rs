@@ -17,10 +17,6 @@ same_fields! {
     GroupState <=> GroupState {
         name, incarnation, phase, tenure, token, node, session, configuration, vacancy,
     }
-    GroupView <=> GroupView {
-        state, spec, spec_revision, contenders, successor, transfer_pending, deleting,
-        fault_reports,
-    }
 }
 
 required_field!(NodeSpec, proto::NodeSpec, "spec");

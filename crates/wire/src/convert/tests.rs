@@ -404,6 +404,7 @@ fn every_answer_survives_the_wire() {
         transfer_pending: true,
         deleting: true,
         fault_reports: 1,
+        options: paused(),
     };
     let contender = ContenderView {
         session: SessionId(3),
@@ -1036,4 +1037,33 @@ fn a_status_without_our_code_may_have_been_applied_unless_it_is_a_definite_refus
         error_of(&Status::new(Code::InvalidArgument, "")).kind,
         ApiErrorKind::Invalid
     );
+}
+
+fn paused() -> quorate_types::SetOptions {
+    let mut options = quorate_types::SetOptions::default();
+    (options.first_primary, options.is_paused) = (Some(node("n1")), true);
+    options
+}
+
+#[test]
+fn options_reach_programs_that_know_only_labels_and_come_from_such_servers() {
+    let view = GroupView {
+        state: state(),
+        spec: spec(),
+        spec_revision: Revision(6),
+        contenders: 0,
+        successor: None,
+        transfer_pending: false,
+        deleting: false,
+        fault_reports: 0,
+        options: paused(),
+    };
+    let mut sent: proto::GroupView = view.clone().encode();
+    let labels = sent.spec.iter().flat_map(|spec| &spec.prefer);
+    assert_eq!(
+        labels.map(|label| &label.key).collect::<Vec<_>>(),
+        ["region", "quorate/first-primary", "quorate/paused"]
+    );
+    assert!(sent.options.take().is_some_and(|typed| typed.is_paused));
+    assert_eq!(GroupView::decode(sent), Ok(view));
 }

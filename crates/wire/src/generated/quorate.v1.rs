@@ -551,6 +551,19 @@ pub struct GroupState {
     #[prost(enumeration = "Cause", optional, tag = "9")]
     pub vacancy: ::core::option::Option<i32>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetOptions {
+    #[prost(string, optional, tag = "1")]
+    pub first_primary: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(bool, tag = "2")]
+    pub recovers: bool,
+    #[prost(bool, tag = "3")]
+    pub has_fixed_slots: bool,
+    #[prost(bool, tag = "4")]
+    pub is_paused: bool,
+    #[prost(string, optional, tag = "5")]
+    pub winner: ::core::option::Option<::prost::alloc::string::String>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GroupView {
     #[prost(message, optional, tag = "1")]
@@ -569,6 +582,8 @@ pub struct GroupView {
     pub deleting: bool,
     #[prost(uint32, tag = "8")]
     pub fault_reports: u32,
+    #[prost(message, optional, tag = "9")]
+    pub options: ::core::option::Option<SetOptions>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ContenderView {
@@ -2991,6 +3006,17 @@ pub struct ResizeSetRequest {
     pub is_added: bool,
     #[prost(uint32, tag = "5")]
     pub replicas: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UpdateSetOptionsRequest {
+    #[prost(message, optional, tag = "1")]
+    pub mutation: ::core::option::Option<Mutation>,
+    #[prost(string, tag = "2")]
+    pub set: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub options: ::core::option::Option<SetOptions>,
+    #[prost(uint64, optional, tag = "4")]
+    pub expected: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReleaseNameRequest {

@@ -48,6 +48,7 @@ pub enum Native {
     ListBlocked,
     AcceptLoss,
     ResizeSet,
+    UpdateSetOptions,
     ReleaseName,
     GetOverload,
     PinMode,
@@ -118,6 +119,7 @@ pub const NATIVE: &[Rpc<Native>] = &[
     Rpc::new(Native::ListBlocked, "/quorate.v1.Quorate/ListBlocked", false, false),
     Rpc::new(Native::AcceptLoss, "/quorate.v1.Quorate/AcceptLoss", false, false),
     Rpc::new(Native::ResizeSet, "/quorate.v1.Quorate/ResizeSet", false, false),
+    Rpc::new(Native::UpdateSetOptions, "/quorate.v1.Quorate/UpdateSetOptions", false, false),
     Rpc::new(Native::ReleaseName, "/quorate.v1.Quorate/ReleaseName", false, false),
     Rpc::new(Native::GetOverload, "/quorate.v1.Quorate/GetOverload", false, false),
     Rpc::new(Native::PinMode, "/quorate.v1.Quorate/PinMode", false, false),
@@ -291,6 +293,7 @@ pub(crate) mod request {
     pub(crate) type ListBlocked = crate::proto::ListBlockedRequest;
     pub(crate) type AcceptLoss = crate::proto::AcceptLossRequest;
     pub(crate) type ResizeSet = crate::proto::ResizeSetRequest;
+    pub(crate) type UpdateSetOptions = crate::proto::UpdateSetOptionsRequest;
     pub(crate) type ReleaseName = crate::proto::ReleaseNameRequest;
     pub(crate) type GetOverload = crate::proto::GetOverloadRequest;
     pub(crate) type PinMode = crate::proto::PinModeRequest;
@@ -361,6 +364,7 @@ pub(crate) mod reply {
     pub(crate) type ListBlocked = crate::proto::ListBlockedReply;
     pub(crate) type AcceptLoss = crate::proto::RebalanceReply;
     pub(crate) type ResizeSet = crate::proto::MutationReply;
+    pub(crate) type UpdateSetOptions = crate::proto::MutationReply;
     pub(crate) type ReleaseName = crate::proto::MutationReply;
     pub(crate) type GetOverload = crate::proto::GetOverloadReply;
     pub(crate) type PinMode = crate::proto::MutationReply;

@@ -54,10 +54,7 @@ impl ApplyArgs {
                 .collect();
         let mut plan = Plan::default();
         let (mut create, mut update) = (Vec::new(), Vec::new());
-        for (name, mut spec) in wanted {
-            if let Some((before, _)) = found.get(&name) {
-                spec.keep_reserved_labels(before);
-            }
+        for (name, spec) in wanted {
             match found.get(&name) {
                 None => {
                     plan.create.push(name.clone());

@@ -108,8 +108,7 @@ impl SpecArgs {
             }
             (None, None, policy) => policy,
         };
-        let old = base.clone();
-        let mut spec = GroupSpec {
+        Ok(GroupSpec {
             require: self
                 .require
                 .as_deref()
@@ -131,31 +130,6 @@ impl SpecArgs {
             weight: self.weight.unwrap_or(base.weight),
             depose_quorum: self.depose_quorum.unwrap_or(base.depose_quorum),
             depose_window_ms: self.depose_window.unwrap_or(base.depose_window_ms),
-        };
-        spec.keep_reserved_labels(&old);
-        Ok(spec)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::{Args, FromArgMatches};
-
-    use super::*;
-
-    #[test]
-    fn new_preferences_do_not_end_the_pause_of_a_database() {
-        let command = SpecArgs::augment_args(clap::Command::new("update"));
-        let matches = command.get_matches_from(["update", "--prefer", "zone=b"]);
-        let labels = |zone: &str| {
-            let all = [("zone", zone), ("quorate/paused", "true")];
-            Vec::from(all.map(|(key, value)| (key.to_owned(), value.to_owned())))
-        };
-        let base = GroupSpec {
-            prefer: labels("a"),
-            ..GroupSpec::default()
-        };
-        let args = SpecArgs::from_arg_matches(&matches).unwrap();
-        assert_eq!(args.over(base).unwrap().prefer, labels("b"));
+        })
     }
 }

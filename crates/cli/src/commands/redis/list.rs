@@ -1,6 +1,5 @@
 //! `quorate redis list`: the sets, as the servers know them.
 
-use quorate_agent::database::{PAUSED_LABEL, setting};
 use quorate_client::{GroupName, NodeName};
 use serde::Serialize;
 
@@ -39,7 +38,7 @@ pub(super) async fn run(context: &Context) -> anyhow::Result<u8> {
             replicas: found.spec.replicas,
             healthy: healthy.count(),
             wait_replicas: found.spec.acks(),
-            is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
+            is_paused: group.group.options.is_paused,
         });
     }
     context.print(&listed, |listed| {

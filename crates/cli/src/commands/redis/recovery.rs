@@ -1,7 +1,5 @@
 //! `quorate redis recovery`: whether a set that has lost its votes waits for a person.
 
-use quorate_client::RECOVERY_LABEL;
-
 use super::{Set, SetArgs};
 use crate::context::Context;
 
@@ -33,8 +31,10 @@ impl RecoveryArgs {
         if self.set.careful.dry_run {
             return context.say(&format!("would let `{}` {what}", set.name));
         }
-        let value = (self.policy == Policy::Automatic).then_some("true");
-        let done = set.set_labels(&client, &[(RECOVERY_LABEL, value)]).await?;
+        let recovers = self.policy == Policy::Automatic;
+        let done = set
+            .change_options(&client, |options| options.recovers = recovers)
+            .await?;
         context.done(&done, &format!("`{}` will {what}", set.name))
     }
 }

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
-use quorate_agent::database::{PAUSED_LABEL, WINNER_LABEL, setting};
 use quorate_client::api::{AgentDetail, ServerMember};
-use quorate_client::{Client, DataPosition, NodeHealth, NodeName, RECOVERY_LABEL, ReplicaStatus};
+use quorate_client::{Client, DataPosition, NodeHealth, NodeName, ReplicaStatus};
 use quorate_failover::Status;
 use quorate_server::peer_unreachable;
 use serde::Serialize;
@@ -222,7 +221,7 @@ impl StatusArgs {
                 row
             });
         let replicas: Vec<_> = rows.collect();
-        let of_choice = setting(&group.group.spec, WINNER_LABEL).map(|node| {
+        let of_choice = group.group.options.winner.as_ref().map(|node| {
             format!(
                 "all instances but {node} stay parked; `quorate redis elect {0} {node}` makes it the primary, and `quorate redis resume {0}` calls that off",
                 set.name
@@ -250,8 +249,8 @@ impl StatusArgs {
             .concat(),
             replicas,
             wait_replicas: spec.acks(),
-            recovers: setting(&group.group.spec, RECOVERY_LABEL).is_some(),
-            is_paused: setting(&group.group.spec, PAUSED_LABEL).is_some(),
+            recovers: group.group.options.recovers,
+            is_paused: group.group.options.is_paused,
         };
         let verdict = report.verdict(&set, group.group.state.leader().is_some());
         let judged = Judged {

@@ -6,7 +6,6 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
-use quorate_agent::database::WINNER_LABEL;
 use quorate_client::api::GroupDetail;
 use quorate_client::{
     ApiErrorKind, Client, DataId, DataPosition, NodeHealth, NodeName, ReplicaStatus,
@@ -214,8 +213,11 @@ impl<'a> Choice<'a> {
         {
             return Ok(false);
         }
-        let label = (WINNER_LABEL, Some(self.node.as_str()));
-        self.set.set_labels(&self.client, &[label]).await?;
+        let winner = Some(self.node.clone());
+        (self
+            .set
+            .change_options(&self.client, |options| options.winner = winner))
+        .await?;
         let unparked = async |_| {
             let first = self.unparked().await?.into_iter().next();
             Ok(first.map(|node| format!("{node} is not parked; see its agent's log")))
@@ -273,7 +275,10 @@ impl<'a> Choice<'a> {
             )))
         };
         self.wait(self.context.timeout(), no_primary).await?;
-        (self.set.set_labels(&self.client, &[(WINNER_LABEL, None)])).await?;
+        (self
+            .set
+            .change_options(&self.client, |options| options.winner = None))
+        .await?;
         let said = format!(
             "{node} is the primary of `{name}`. The others save their data, and then copy it: see `quorate divergence list`"
         );

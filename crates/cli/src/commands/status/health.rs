@@ -197,6 +197,6 @@ fn lacks_leader(group: &GroupView) -> bool {
         group.state.vacancy,
         Some(Cause::Expired | Cause::WaitedOut | Cause::Overdue | Cause::Failed | Cause::Deposed)
     );
-    let is_exempt = group.deleting || group.spec.is_database();
+    let is_exempt = group.deleting || group.options.first_primary.is_some();
     !group.state.phase.is_believed() && !is_exempt && (group.contenders > 0 || has_failed)
 }

@@ -4,6 +4,7 @@ mod contract;
 mod lag;
 mod losses;
 mod operations;
+mod options;
 
 use quorate_types::{
     Assignment, DataId, DataPosition, FencingToken, PollAnswer, ReplicaDirective, ReplicaReport,

@@ -90,12 +90,12 @@ impl Ask {
         let firsts = self.later_shards(|it| it.slots.from == 0);
         self.page(firsts.filter_map(|(name, shard)| {
             let reported = self.api.lags.of(name);
-            let is_database = reported.is_some() || state.group(name)?.spec.is_database();
+            let is_database = reported.is_some() || state.shards().is_database(state.group(name)?);
             let replicas = shards::view(state, name, shard).replicas;
             (is_database && shards::may_view_set(state, &self.caller, &shard.set)).then(|| {
                 let is_paused = state
                     .group(name)
-                    .is_some_and(crate::api::warnings::is_paused);
+                    .is_some_and(|group| state.shards().options_of(group).is_paused);
                 let switch = (!is_paused && self.can_hand_over(name)).then_some("redis switch");
                 let row = json!({
                     "set": shard.set, "shard": name, "replicas": replicas, "reported": reported,

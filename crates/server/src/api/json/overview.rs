@@ -82,7 +82,8 @@ impl Ask {
     fn paused_databases(&self) -> impl Iterator<Item = Warning> {
         let state = &self.version.state;
         let paused = warnings::first_shards(state).filter(|(set, group)| {
-            warnings::is_paused(group) && shards::may_view_set(state, &self.caller, set)
+            state.shards().options_of(group).is_paused
+                && shards::may_view_set(state, &self.caller, set)
         });
         paused.take(10).map(|(set, _)| {
             let message = format!("set {set} is paused, so a primary that fails is not replaced; see `quorate redis status {set}`");

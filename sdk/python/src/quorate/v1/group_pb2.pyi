@@ -154,8 +154,22 @@ class GroupState(_message.Message):
     vacancy: _tenure_pb2.Cause
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., phase: _Optional[_Union[_tenure_pb2.Phase, str]] = ..., tenure: _Optional[int] = ..., token: _Optional[int] = ..., node: _Optional[str] = ..., session: _Optional[int] = ..., configuration: _Optional[_Union[_tenure_pb2.ProposedConfiguration, _Mapping]] = ..., vacancy: _Optional[_Union[_tenure_pb2.Cause, str]] = ...) -> None: ...
 
+class SetOptions(_message.Message):
+    __slots__ = ("first_primary", "recovers", "has_fixed_slots", "is_paused", "winner")
+    FIRST_PRIMARY_FIELD_NUMBER: _ClassVar[int]
+    RECOVERS_FIELD_NUMBER: _ClassVar[int]
+    HAS_FIXED_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    IS_PAUSED_FIELD_NUMBER: _ClassVar[int]
+    WINNER_FIELD_NUMBER: _ClassVar[int]
+    first_primary: str
+    recovers: bool
+    has_fixed_slots: bool
+    is_paused: bool
+    winner: str
+    def __init__(self, first_primary: _Optional[str] = ..., recovers: _Optional[bool] = ..., has_fixed_slots: _Optional[bool] = ..., is_paused: _Optional[bool] = ..., winner: _Optional[str] = ...) -> None: ...
+
 class GroupView(_message.Message):
-    __slots__ = ("state", "spec", "spec_revision", "contenders", "successor", "transfer_pending", "deleting", "fault_reports")
+    __slots__ = ("state", "spec", "spec_revision", "contenders", "successor", "transfer_pending", "deleting", "fault_reports", "options")
     STATE_FIELD_NUMBER: _ClassVar[int]
     SPEC_FIELD_NUMBER: _ClassVar[int]
     SPEC_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -164,6 +178,7 @@ class GroupView(_message.Message):
     TRANSFER_PENDING_FIELD_NUMBER: _ClassVar[int]
     DELETING_FIELD_NUMBER: _ClassVar[int]
     FAULT_REPORTS_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
     state: GroupState
     spec: GroupSpec
     spec_revision: int
@@ -172,7 +187,8 @@ class GroupView(_message.Message):
     transfer_pending: bool
     deleting: bool
     fault_reports: int
-    def __init__(self, state: _Optional[_Union[GroupState, _Mapping]] = ..., spec: _Optional[_Union[GroupSpec, _Mapping]] = ..., spec_revision: _Optional[int] = ..., contenders: _Optional[int] = ..., successor: _Optional[str] = ..., transfer_pending: _Optional[bool] = ..., deleting: _Optional[bool] = ..., fault_reports: _Optional[int] = ...) -> None: ...
+    options: SetOptions
+    def __init__(self, state: _Optional[_Union[GroupState, _Mapping]] = ..., spec: _Optional[_Union[GroupSpec, _Mapping]] = ..., spec_revision: _Optional[int] = ..., contenders: _Optional[int] = ..., successor: _Optional[str] = ..., transfer_pending: _Optional[bool] = ..., deleting: _Optional[bool] = ..., fault_reports: _Optional[int] = ..., options: _Optional[_Union[SetOptions, _Mapping]] = ...) -> None: ...
 
 class ContenderView(_message.Message):
     __slots__ = ("session", "node", "priority", "configuration")

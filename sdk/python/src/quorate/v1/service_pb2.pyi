@@ -717,6 +717,18 @@ class ResizeSetRequest(_message.Message):
     replicas: int
     def __init__(self, mutation: _Optional[_Union[Mutation, _Mapping]] = ..., set: _Optional[str] = ..., node: _Optional[str] = ..., is_added: _Optional[bool] = ..., replicas: _Optional[int] = ...) -> None: ...
 
+class UpdateSetOptionsRequest(_message.Message):
+    __slots__ = ("mutation", "set", "options", "expected")
+    MUTATION_FIELD_NUMBER: _ClassVar[int]
+    SET_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FIELD_NUMBER: _ClassVar[int]
+    mutation: Mutation
+    set: str
+    options: _group_pb2.SetOptions
+    expected: int
+    def __init__(self, mutation: _Optional[_Union[Mutation, _Mapping]] = ..., set: _Optional[str] = ..., options: _Optional[_Union[_group_pb2.SetOptions, _Mapping]] = ..., expected: _Optional[int] = ...) -> None: ...
+
 class ReleaseNameRequest(_message.Message):
     __slots__ = ("mutation", "node")
     MUTATION_FIELD_NUMBER: _ClassVar[int]

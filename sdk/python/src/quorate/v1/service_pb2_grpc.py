@@ -274,6 +274,11 @@ class QuorateStub:
                 request_serializer=quorate_dot_v1_dot_service__pb2.ResizeSetRequest.SerializeToString,
                 response_deserializer=quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
                 _registered_method=True)
+        self.UpdateSetOptions = channel.unary_unary(
+                '/quorate.v1.Quorate/UpdateSetOptions',
+                request_serializer=quorate_dot_v1_dot_service__pb2.UpdateSetOptionsRequest.SerializeToString,
+                response_deserializer=quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
+                _registered_method=True)
         self.ReleaseName = channel.unary_unary(
                 '/quorate.v1.Quorate/ReleaseName',
                 request_serializer=quorate_dot_v1_dot_service__pb2.ReleaseNameRequest.SerializeToString,
@@ -719,6 +724,13 @@ class QuorateServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def UpdateSetOptions(self, request, context):
+        """Replaces the options of a set. Since 0.5.0, at feature level 5.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ReleaseName(self, request, context):
         """Frees the name of a node and of its agent for their next user.
         """
@@ -1103,6 +1115,11 @@ def add_QuorateServicer_to_server(servicer, server):
             'ResizeSet': grpc.unary_unary_rpc_method_handler(
                     servicer.ResizeSet,
                     request_deserializer=quorate_dot_v1_dot_service__pb2.ResizeSetRequest.FromString,
+                    response_serializer=quorate_dot_v1_dot_service__pb2.MutationReply.SerializeToString,
+            ),
+            'UpdateSetOptions': grpc.unary_unary_rpc_method_handler(
+                    servicer.UpdateSetOptions,
+                    request_deserializer=quorate_dot_v1_dot_service__pb2.UpdateSetOptionsRequest.FromString,
                     response_serializer=quorate_dot_v1_dot_service__pb2.MutationReply.SerializeToString,
             ),
             'ReleaseName': grpc.unary_unary_rpc_method_handler(
@@ -2479,6 +2496,33 @@ class Quorate:
             target,
             '/quorate.v1.Quorate/ResizeSet',
             quorate_dot_v1_dot_service__pb2.ResizeSetRequest.SerializeToString,
+            quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def UpdateSetOptions(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/quorate.v1.Quorate/UpdateSetOptions',
+            quorate_dot_v1_dot_service__pb2.UpdateSetOptionsRequest.SerializeToString,
             quorate_dot_v1_dot_service__pb2.MutationReply.FromString,
             options,
             channel_credentials,

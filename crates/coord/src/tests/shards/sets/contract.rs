@@ -21,7 +21,7 @@ impl Stores {
 
     fn fix_slots(&mut self, is_fixed: bool) {
         let set = group("s");
-        let mut spec = self.world.state.shards().spec_of(&set).unwrap().clone();
+        let mut spec = self.world.state.shards().labelled_spec(&set).unwrap();
         spec.set_fixed_slots(is_fixed);
         self.steer(ShardOrder::Change { set, spec });
         self.run(4);
@@ -73,9 +73,16 @@ fn leader_with_new_endpoints_publishes_them_in_a_new_tenure() {
 
 #[test]
 fn set_with_fixed_slots_is_neither_split_nor_merged() {
+    for (fixed_at, split_at) in [(4, 4), (4, 5), (5, 5)] {
+        check_fixed_slots(fixed_at, split_at);
+    }
+}
+
+fn check_fixed_slots(fixed_at: u32, split_at: u32) {
     let mut stores = Stores::new(&["a", "b", "c"], 2);
-    stores.world.raise(4);
+    stores.world.raise(fixed_at);
     stores.fix_slots(true);
+    stores.world.raise(split_at);
     let shard = group(LOWER);
     let orders = [
         ShardOrder::Split {
