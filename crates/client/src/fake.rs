@@ -149,14 +149,6 @@ macro_rules! scripted {
     )*) => {
         #[tonic::async_trait]
         impl Api for Script {
-            async fn node(
-                &self,
-                _: Caller,
-                _: ApiStream<NodeUp>,
-            ) -> Result<ApiStream<NodeDown>, ApiError> {
-                not_scripted()
-            }
-
             async fn session(
                 &self,
                 _: Caller,

@@ -20,7 +20,7 @@ mod tree;
 
 use std::pin::Pin;
 
-use tokio_stream::{Stream, StreamExt as _};
+use tokio_stream::Stream;
 
 use crate::ProofKeys;
 
@@ -105,21 +105,11 @@ macro_rules! api_trait {
         pub trait Api: Send + Sync + 'static {
             /// The stream of one session. `up` ends when the node disconnects. An error in it is a
             /// message that could not be decoded.
-            async fn node(
-                &self,
-                caller: Caller,
-                up: ApiStream<NodeUp>,
-            ) -> Result<ApiStream<NodeDown>, ApiError>;
-            /// [`node`](Self::node) with the messages about replica sets. This is what the service
-            /// calls.
             async fn session(
                 &self,
                 caller: Caller,
                 up: ApiStream<NodeUp>,
-            ) -> Result<ApiStream<SessionDown>, ApiError> {
-                let down = self.node(caller, up).await?;
-                Ok(Box::pin(down.map(|message| message.map(SessionDown::Plain))))
-            }
+            ) -> Result<ApiStream<SessionDown>, ApiError>;
             /// Watches groups.
             async fn watch_groups(
                 &self,

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use quorate_wire::ProofKeys;
 use quorate_wire::api::*;
-use tokio_stream::StreamExt as _;
 
 use super::{ServerApi, node_stream, routes, watch};
 
@@ -19,16 +18,6 @@ macro_rules! forward {
     )*) => {
         #[tonic::async_trait]
         impl Api for ServerApi {
-            async fn node(
-                &self,
-                caller: Caller,
-                up: ApiStream<NodeUp>,
-            ) -> Result<ApiStream<NodeDown>, ApiError> {
-                let down = self.session(caller, up).await?;
-                let plain = down.map(|message| message.map(SessionDown::into_plain));
-                Ok(Box::pin(plain.filter_map(Result::transpose)))
-            }
-
             async fn session(
                 &self,
                 caller: Caller,
