@@ -1,6 +1,8 @@
-//! This release continues from data directories of release 0.2.0, at feature level 2.
+//! This release continues from data directories of earlier releases.
 //!
 //! `tests/released/README.md` says what they contain.
+
+mod recorded;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,25 +13,9 @@ use std::time::Duration;
 use quorate_client::{Client, ClientOptions};
 use serde_json::Value;
 
+use crate::support::released::copy_released;
 use crate::support::shard_host::host;
 use crate::support::{Process, Said, eventually, free_ports, quorate, run};
-
-/// Copies a folder, and decompresses log segments.
-fn unpack(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for file in fs::read_dir(from).unwrap() {
-        let file = file.unwrap();
-        let (from, to) = (file.path(), to.join(file.file_name()));
-        if from.is_dir() {
-            unpack(&from, &to);
-        } else if from.to_str().unwrap().ends_with(".seg.zst") {
-            let bytes = zstd::decode_all(fs::File::open(from).unwrap()).unwrap();
-            fs::write(to.with_extension(""), bytes).unwrap();
-        } else {
-            fs::copy(from, to).unwrap();
-        }
-    }
-}
 
 /// The bytes of all files below a folder.
 fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -51,8 +37,7 @@ struct Fixture {
 impl Fixture {
     fn new(name: &str, user: Option<&'static str>) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-        unpack(&fixtures.join(name), folder.path());
+        copy_released(name, folder.path());
         let ports = free_ports(2);
         let [client, peer] = [0, 1].map(|at| format!("127.0.0.1:{}", ports[at]));
         Self {

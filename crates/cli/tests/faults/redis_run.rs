@@ -1,7 +1,7 @@
 //! `quorate redis run`: three hosts, each a loopback address with one Redis and one process.
 
 use std::io::Write as _;
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 
 use crate::support::redis_set::has_redis;
+use crate::support::released::copy_released;
 use crate::support::{Process, Said, eventually, free_ports, quorate, reserve_processes, run};
 
 const HOSTS: [&str; 3] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
@@ -252,6 +253,34 @@ fn three_hosts_create_their_set_fail_over_and_survive_a_power_cut() {
     site.wait_well();
     site.write("d");
     site.assert_keys(&["a", "b", "c", "d"]);
+}
+
+#[test]
+fn hosts_go_on_from_the_files_of_the_last_release() {
+    // The cluster's members are stored with their ports.
+    let is_free = |port| TcpListener::bind((HOSTS[0], port)).is_ok();
+    if !has_redis() || !(18_179..=18_182).all(is_free) {
+        return eprintln!("SKIPPED: this needs Redis, and the ports 18179 to 18182");
+    }
+    let mut site = Site::without_file();
+    (site.redis_port, site.sentinel_port) = (18_179, 18_180);
+    copy_released("6513855-redis", site.directory.path());
+    let file = std::fs::read_to_string(site.file()).unwrap();
+    std::fs::write(
+        site.file(),
+        file.replace("\"pw\"", &format!("{PASSWORD:?}")),
+    )
+    .unwrap();
+    std::fs::set_permissions(site.file(), std::fs::Permissions::from_mode(0o600)).unwrap();
+    ALL.for_each(|n| site.start_host(n));
+    eventually("the set is still paused", || {
+        let status = site.run(0, &["redis", "status", "cache"]);
+        status.out.contains("paused: a primary").then_some(())
+    });
+    site.run(0, &["redis", "resume", "cache"]).ok();
+    site.wait_well();
+    site.write("c");
+    site.assert_keys(&["a", "b", "c"]);
 }
 
 #[test]

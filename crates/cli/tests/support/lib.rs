@@ -12,6 +12,7 @@ pub(crate) mod nodes;
 pub(crate) mod process;
 pub(crate) mod redis_exec;
 pub(crate) mod redis_set;
+pub(crate) mod released;
 pub(crate) mod resources;
 pub(crate) mod servers;
 pub(crate) mod shard_host;
