@@ -65,6 +65,7 @@ const TABLE: &[Row] = &[
     ),
     row("store", &["client"]),
     row("kit", &[]),
+    row("unit-tests", &[]),
     row("frontend", &["types", "text", "wire", "client", "server"]),
     row(
         "lab",
