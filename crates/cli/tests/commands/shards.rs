@@ -67,7 +67,7 @@ fn shards_are_moved_drained_split_and_merged() {
     store.until("b1 hosts nothing", |shards| {
         !shards.iter().any(|shard| is_on(shard, "b1"))
     });
-    store.shards("fill b1").ok();
+    store.shards("undrain b1").ok();
     store.until("b1 has its share", |shards| {
         shards.iter().filter(|shard| is_on(shard, "b1")).count() == 2
     });

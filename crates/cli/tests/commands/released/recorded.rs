@@ -34,7 +34,11 @@ impl Fixture {
     fn check_state(&self) {
         self.check_member("kv get config/ --prefix", "pairs");
         self.check_member("access list", "roles");
-        assert!(self.run("group show jobs/2").ok().contains("zone=a"));
+        assert!(
+            self.run("group show jobs/2")
+                .ok()
+                .contains(r#""prefer":[["zone","a"]]"#)
+        );
         assert!(self.run("shards list store").ok().contains("store/0003"));
         assert_eq!(self.json("op show 1")["status"], "done");
     }
