@@ -87,6 +87,7 @@ fn pauses_need_a_longer_ttl() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
     let cluster = Cluster::start();
     run(&cluster, "group create n1 --cooldown 0s");
@@ -119,6 +120,7 @@ fn a_crash_loop_is_flapping_and_needs_no_longer_ttl() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn crashes_without_pauses_allow_a_shorter_ttl() {
     // The advised TTL is at least four election timeouts.
     let cluster = Cluster::start_timed();
@@ -160,6 +162,7 @@ fn leader(cluster: &Cluster) -> (usize, u64, u64) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_leader_that_pauses_needs_a_longer_election_timeout() {
     let mut cluster = Cluster::prepare().timed().started(&[
         "--detection-max-ms",
@@ -194,6 +197,7 @@ fn a_leader_that_pauses_needs_a_longer_election_timeout() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_very_short_election_timeout_is_found_too() {
     let flags =
         "--heartbeat-min-ms 20 --heartbeat-max-ms 20 --detection-min-ms 60 --detection-max-ms 60";
@@ -207,6 +211,7 @@ fn a_very_short_election_timeout_is_found_too() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn two_voters_in_one_zone_get_advice_and_a_healthy_cluster_none() {
     let cluster = Cluster::start();
     let _node = node(&cluster, "n1", "10s");
@@ -224,6 +229,7 @@ fn two_voters_in_one_zone_get_advice_and_a_healthy_cluster_none() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_history_that_grows_fills_the_quota_until_it_is_compacted() {
     let cluster = Cluster::start_with(&["--quota-backend-bytes", "100000000"]);
     let put = || {
@@ -251,6 +257,7 @@ fn a_history_that_grows_fills_the_quota_until_it_is_compacted() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_redis_that_hangs_needs_a_longer_ttl() {
     if !crate::support::redis_set::has_redis() {
         return;
@@ -272,6 +279,7 @@ fn a_redis_that_hangs_needs_a_longer_ttl() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_leader_without_answers_needs_a_longer_election_timeout_and_a_handover_does_not() {
     let mut cluster = Cluster::prepare().timed().started(&[
         "--detection-max-ms",
@@ -292,6 +300,7 @@ fn a_leader_without_answers_needs_a_longer_election_timeout_and_a_handover_does_
 }
 
 #[test]
+#[ignore = "variant"]
 fn contenders_that_die_together_count_each_leaderless_moment_once() {
     let cluster = Cluster::start_with(&[]);
     let mut nodes = Vec::new();

@@ -61,6 +61,7 @@ impl Host {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_failed_command_is_not_done_because_its_check_passes() {
     let script = "date +%s%3N >> tried; echo fetching; echo no such package >&2; exit 100";
     let host = Host::start(script, "check = ['true']");
@@ -85,6 +86,7 @@ fn a_failed_command_is_not_done_because_its_check_passes() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_retry_runs_the_command_again_although_the_node_is_well_after_a_rollback() {
     let more = "check = ['test', '-e', 'well']\ntimeout = '2s'";
     let mut host = Host::start("echo >> ran", more);
@@ -116,6 +118,7 @@ fn a_command_does_not_run_again_unasked_if_its_agent_dies_before_the_report() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_aborted_command_may_take_longer_than_its_agents_ttl_to_stop() {
     let script = "trap 'sleep 4; echo > tidy; exit 1' TERM; echo $$ > worker; sleep 60 & wait";
     let host = Host::start(script, "");
@@ -126,6 +129,7 @@ fn an_aborted_command_may_take_longer_than_its_agents_ttl_to_stop() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_abort_waits_for_the_check_of_a_command_without_undo() {
     let check = "check = ['sh', '-c', 'echo $$ > checks-$QUORATE_UNDO; test -e well']";
     let host = Host::start("", check);
@@ -137,6 +141,7 @@ fn an_abort_waits_for_the_check_of_a_command_without_undo() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn work_without_the_environment_of_its_step_ends_with_its_supervisor() {
     let host = Host::start(
         "env -i /bin/sh -c 'echo $$ > worker; exec sleep 60'; true",
@@ -149,6 +154,7 @@ fn work_without_the_environment_of_its_step_ends_with_its_supervisor() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_command_that_is_killed_or_takes_too_long_is_not_repeated_unasked() {
     for end in ["kill -9 $$", "sleep 60"] {
         let host = Host::start(&format!("echo >> ran; {end}"), "timeout = '2s'");
@@ -158,6 +164,7 @@ fn a_command_that_is_killed_or_takes_too_long_is_not_repeated_unasked() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_new_agent_ends_what_a_killed_one_left_although_no_step_follows() {
     let mut host = Host::start(WORK, "");
     let worker = host.await_id("worker");
@@ -170,6 +177,7 @@ fn a_new_agent_ends_what_a_killed_one_left_although_no_step_follows() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
     let script = r#"
         sh -c 'echo $$ > talker; while test -e work.sh; do echo alive; echo >> beats; sleep 0.05; done' &
@@ -192,6 +200,7 @@ fn daemons_outlive_their_step_and_its_agent_and_any_output_will_do() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_commands_words_appear_in_no_process_but_its_own() {
     let check = "check = ['sh', '-c', 'cat /proc/$PPID/cmdline > seen; env >> seen', 'needle']";
     let host = Host::start("true", check);
@@ -204,6 +213,7 @@ fn a_commands_words_appear_in_no_process_but_its_own() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn health_is_checked_again_after_a_step_that_was_stopped() {
     let health = "[health]\nrun = ['test', '!', '-e', 'down']\ninterval = '1h'";
     let host = Host::start("echo $$ > down; exec sleep 600", health);
@@ -225,6 +235,7 @@ const WORK: &str = r#"
     timeout 60 sh -c 'trap "" TERM; echo $$ > worker; exec sleep 60' & wait; wait"#;
 
 #[test]
+#[ignore = "variant"]
 fn an_interrupted_step_never_runs_beside_itself_and_waits_for_an_operator() {
     for fault in ["term", "kill", "kill all"] {
         let mut host = Host::start(WORK, "check = ['true']");
@@ -268,6 +279,7 @@ fn a_step_ends_before_the_session_of_its_frozen_agent_and_done_decides_about_it(
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_node_is_unhealthy_while_the_command_of_a_step_that_is_over_still_runs() {
     let host = Host::start(WORK, "");
     host.await_id("worker");
@@ -286,6 +298,7 @@ fn a_node_is_unhealthy_while_the_command_of_a_step_that_is_over_still_runs() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_agent_that_hangs_in_a_read_counts_as_away() {
     let host = Host::start("", "");
     host.watch().ok();
@@ -299,6 +312,7 @@ fn an_agent_that_hangs_in_a_read_counts_as_away() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_step_that_restarts_its_agent_runs_once() {
     let mut host = Host::start(
         "echo $$ >> ran; while test ! -e killed; do sleep 0.01; done",

@@ -117,6 +117,7 @@ fn a_changed_a_dropped_and_an_old_record_are_found() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_starts_from_anothers_snapshot_gets_the_older_items_from_the_others() {
     let mut cluster = Cluster::start_with(&["--snapshot-entries", "20", "--snapshot-retain", "5"]);
     recorded(&cluster);
@@ -142,6 +143,7 @@ fn a_server_that_starts_from_anothers_snapshot_gets_the_older_items_from_the_oth
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_item_is_proven_without_the_others_and_a_witness_finds_a_rewritten_record() {
     let mut cluster = Cluster::start();
     recorded(&cluster);

@@ -96,6 +96,7 @@ fn every_query_is_complete_or_fails_and_the_files_are_repaired() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn damage_on_all_servers_is_reported_and_later_items_stay_readable() {
     let cluster = Cluster::start();
     recorded(&cluster);
@@ -140,6 +141,7 @@ fn damage_on_all_servers_is_reported_and_later_items_stay_readable() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_backup_repairs_its_items_and_costs_no_later_ones() {
     let mut cluster = Cluster::start();
     recorded(&cluster);

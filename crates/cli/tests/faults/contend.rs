@@ -156,6 +156,7 @@ fn command_learns_its_tenure_and_its_exit_code_is_passed_on() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn several_groups_have_a_command_each_and_the_first_failure_is_the_exit_code() {
     let cluster = Cluster::single();
     let script = "echo $QUORATE_GROUP; case $QUORATE_GROUP in b) exit 4;; esac";
@@ -269,6 +270,7 @@ fn paused_three_times(cluster: &Cluster, name: &str, script: &str) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_node_stands_again_after_a_pause_in_which_its_command_was_stopped() {
     let cluster = Cluster::single();
     let slow = NOTING.replace("exit 0", "sleep 0.3; exit 0");
@@ -277,6 +279,7 @@ fn a_node_stands_again_after_a_pause_in_which_its_command_was_stopped() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_stop_counts_though_the_lease_is_confirmed_before_the_guard_hears_of_it() {
     let cluster = Cluster::single();
     // Only the handover can end COMMAND during this test.
@@ -309,6 +312,7 @@ fn a_stop_counts_though_the_lease_is_confirmed_before_the_guard_hears_of_it() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn command_that_is_frozen_with_its_guard_is_dead_before_another_leads() {
     let cluster = Cluster::single();
     let first = Contender::start(&cluster, "n1", SHORT_TTL, "g", NOTING);
@@ -325,6 +329,7 @@ fn command_that_is_frozen_with_its_guard_is_dead_before_another_leads() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_deleted_group_takes_its_command_along_and_no_other() {
     let cluster = Cluster::single();
     let mut contender = Contender::start(&cluster, "n1", &["other"], "g", NOTING);
@@ -351,6 +356,7 @@ fn a_deleted_group_takes_its_command_along_and_no_other() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_command_that_finished_during_a_pause_is_not_started_again() {
     let cluster = Cluster::single();
     let script = r#"
@@ -373,6 +379,7 @@ fn a_command_that_finished_during_a_pause_is_not_started_again() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn command_starts_after_an_upgrade_has_replaced_the_program() {
     let cluster = Cluster::single();
     let first = Contender::start(&cluster, "n1", &[], "g", NOTING);
@@ -444,6 +451,7 @@ fn a_transfer_stops_command_before_the_next_one_starts() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn once_ends_with_code_7_when_leadership_is_lost_and_0_when_it_is_handed_over() {
     let cluster = Cluster::single();
     let mut lost = Contender::start(&cluster, "n1", &["--once"], "g", NOTING);
@@ -516,6 +524,7 @@ fn without_any_server_command_is_stopped_before_its_lease_ends() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn contend_does_not_need_a_terminal_or_a_shell() {
     let cluster = Cluster::single();
     let mut command: Command = cluster.quorate(&["contend", "--create", "g", "--", "cat"]);
@@ -524,6 +533,7 @@ fn contend_does_not_need_a_terminal_or_a_shell() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn without_a_majority_of_the_servers_it_ends_within_its_timeout() {
     let mut cluster = Cluster::start();
     let more = ["--timeout", "1s", "--ttl", "2s"];
@@ -564,6 +574,7 @@ fn the_node_whose_command_prints_the_newest_position_leads() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn handover_to_a_node_that_stays_behind_is_not_reported_as_done() {
     let cluster = Cluster::single();
     let nodes = contend_at(&cluster, [("a", "echo 100"), ("b", "echo 50")]);
@@ -576,6 +587,7 @@ fn handover_to_a_node_that_stays_behind_is_not_reported_as_done() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn drain_that_begins_during_a_poll_waits_for_its_result() {
     let cluster = Cluster::single();
     let dir = tempfile::tempdir().unwrap();
@@ -592,6 +604,7 @@ fn drain_that_begins_during_a_poll_waits_for_its_result() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn drain_that_leaves_a_group_without_a_leader_fails() {
     let cluster = Cluster::single();
     let slow =

@@ -245,6 +245,7 @@ async fn a_leader_whose_disk_stands_still_hands_over_and_says_so() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
     let mut cluster = Cluster::prepare().timed();
     let [place, image, file] =
@@ -293,6 +294,7 @@ fn a_server_that_lags_sends_agents_and_holders_of_new_leases_elsewhere() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_standby_or_watch_at_a_server_whose_disk_hangs_does_not_wait_there() {
     let mut cluster = Cluster::prepare().timed();
     let [place, image, ran] = ["frozen", "image", "ran"].map(|it| cluster.directory().join(it));

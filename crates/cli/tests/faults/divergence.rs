@@ -248,6 +248,7 @@ fn overflowed_backlog_leaves_a_snapshot_and_a_full_store_keeps_the_replica_parke
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_snapshot_leaves_room_for_the_resync_and_fills_no_disk() {
     if !has_redis() {
         return;
@@ -271,6 +272,7 @@ fn a_snapshot_leaves_room_for_the_resync_and_fills_no_disk() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_replica_rejoins_once_a_tail_that_its_short_disk_refuses_is_discarded() {
     if !has_redis() {
         return;
@@ -291,6 +293,7 @@ fn a_replica_rejoins_once_a_tail_that_its_short_disk_refuses_is_discarded() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn the_deletion_of_a_ledger_is_held_under_any_rule() {
     if !has_redis() {
         return;
@@ -307,6 +310,7 @@ fn the_deletion_of_a_ledger_is_held_under_any_rule() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn write_of_an_unnamed_database_is_not_merged_into_another() {
     if !has_redis() {
         return;
@@ -326,6 +330,7 @@ fn write_of_an_unnamed_database_is_not_merged_into_another() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn no_key_expires_before_the_time_with_which_the_tail_ends() {
     if !has_redis() {
         return;
@@ -346,6 +351,7 @@ fn no_key_expires_before_the_time_with_which_the_tail_ends() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn merge_revives_no_deleted_data_halves_no_transaction_and_fills_no_primary() {
     if !has_redis() {
         return;
@@ -366,6 +372,7 @@ fn merge_revives_no_deleted_data_halves_no_transaction_and_fills_no_primary() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_that_restarts_parked_from_an_append_only_file_leaves_a_snapshot() {
     if !has_redis() {
         return;
@@ -387,6 +394,7 @@ fn primary_that_restarts_parked_from_an_append_only_file_leaves_a_snapshot() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn renewal_of_a_key_that_the_leader_has_lost_is_held() {
     if !has_redis() {
         return;
@@ -410,6 +418,7 @@ fn renewal_of_a_key_that_the_leader_has_lost_is_held() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_key_ends_with_the_later_expiry_time() {
     if !has_redis() {
         return;
@@ -448,6 +457,7 @@ fn a_key_ends_with_the_later_expiry_time() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn no_operation_restarts_the_only_copy_of_a_tail_and_its_loss_stays_open() {
     if !has_redis() {
         return;
@@ -480,6 +490,7 @@ fn no_operation_restarts_the_only_copy_of_a_tail_and_its_loss_stays_open() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn write_that_would_stall_the_primary_is_held_and_the_check_sees_deletions() {
     if !has_redis() {
         return;
@@ -505,6 +516,7 @@ fn write_that_would_stall_the_primary_is_held_and_the_check_sees_deletions() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restart_that_waits_for_a_returning_node_runs_only_once_its_tail_is_saved() {
     if !has_redis() {
         return;
@@ -530,6 +542,7 @@ fn a_restart_that_waits_for_a_returning_node_runs_only_once_its_tail_is_saved() 
 }
 
 #[test]
+#[ignore = "variant"]
 fn expired_key_that_the_check_reads_counts_as_changed() {
     if !has_redis() {
         return;
@@ -554,6 +567,7 @@ fn expired_key_that_the_check_reads_counts_as_changed() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn fraction_is_checked_as_it_was_written() {
     if !has_redis() {
         return;
@@ -577,6 +591,7 @@ fn fraction_is_checked_as_it_was_written() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn write_keeps_the_database_that_the_stream_names_before_the_fork() {
     if !has_redis() {
         return;
@@ -593,6 +608,7 @@ fn write_keeps_the_database_that_the_stream_names_before_the_fork() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn check_that_hangs_a_primary_is_not_run_again_after_its_restart() {
     if !has_redis() {
         return;
@@ -619,6 +635,7 @@ fn check_that_hangs_a_primary_is_not_run_again_after_its_restart() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn key_that_expires_while_writes_are_paused_counts_as_changed() {
     if !has_redis() {
         return;
@@ -709,6 +726,7 @@ fn an_interrupted_merge_does_not_go_on_without_its_ledger() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_merge_waits_for_the_successor_of_a_primary_that_has_restarted() {
     if !has_redis() {
         return;
@@ -729,6 +747,7 @@ fn a_merge_waits_for_the_successor_of_a_primary_that_has_restarted() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
     if !has_redis() {
         return;
@@ -749,6 +768,7 @@ fn a_second_copy_is_not_merged_without_the_ledger_of_the_first() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_node_with_an_old_disk_does_not_merge_again_without_the_ledger() {
     if !has_redis() {
         return;
@@ -776,6 +796,7 @@ fn a_node_with_an_old_disk_does_not_merge_again_without_the_ledger() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn losing_a_ledger_without_merged_writes_stops_no_merge() {
     if !has_redis() {
         return;
@@ -792,6 +813,7 @@ fn losing_a_ledger_without_merged_writes_stops_no_merge() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_transaction_is_held_if_its_key_is_about_to_expire() {
     if !has_redis() {
         return;

@@ -55,6 +55,7 @@ fn servers_that_found_with_all_create_no_empty_cluster() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_empty_cluster_cannot_remove_the_survivor_of_the_real_one() {
     let mut cluster = lose_two_disks("majority");
     eventually("they serve an empty cluster", || {
@@ -73,6 +74,7 @@ fn an_empty_cluster_cannot_remove_the_survivor_of_the_real_one() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn the_survivor_of_a_restored_cluster_alerts_too() {
     let (old, new) = (Cluster::single(), Cluster::prepare());
     let file = old.directory().join("saved");

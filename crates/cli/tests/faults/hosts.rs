@@ -47,6 +47,7 @@ fn full_pipe() -> (std::io::PipeReader, std::io::PipeWriter) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_stops_although_all_its_output_is_stalled() {
     let (mut cluster, (_reader, writer)) = (Cluster::prepare(), full_pipe());
     let mut server = cluster.server_command(0);
@@ -60,6 +61,7 @@ fn a_server_stops_although_all_its_output_is_stalled() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_lease_and_a_lock_are_kept_while_the_output_is_stalled_or_has_no_reader() {
     let cluster = Cluster::single();
     for is_gone in [false, true] {
@@ -91,6 +93,7 @@ fn a_lease_and_a_lock_are_kept_while_the_output_is_stalled_or_has_no_reader() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_lock_that_lapses_exits_in_time_although_its_output_is_stalled() {
     let (cluster, (_reader, writer)) = (Cluster::single(), full_pipe());
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -114,6 +117,7 @@ fn a_lock_that_lapses_exits_in_time_although_its_output_is_stalled() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_json_watch_frees_its_connection_when_its_client_leaves_in_the_middle_of_the_body() {
     let cluster = Cluster::single();
     let endpoint = cluster.endpoint(0);
@@ -141,6 +145,7 @@ fn a_json_watch_frees_its_connection_when_its_client_leaves_in_the_middle_of_the
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_watch_ends_when_its_reader_has_gone() {
     let cluster = Cluster::single();
     cluster.run(&["group", "create", "g"]).ok();
@@ -156,6 +161,7 @@ fn a_watch_ends_when_its_reader_has_gone() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_holder_does_not_wait_for_the_reader_of_its_notes() {
     let (cluster, (_reader, writer)) = (Cluster::single(), full_pipe());
     for holder in ["contend", "lock"] {
@@ -167,6 +173,7 @@ fn a_holder_does_not_wait_for_the_reader_of_its_notes() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_agent_starts_reloads_and_stops_while_its_log_is_not_read() {
     let (cluster, (_reader, writer)) = (Cluster::single(), full_pipe());
     let file = cluster.directory().join("agent.toml");
@@ -245,6 +252,7 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn websockets_of_watchers_cannot_keep_others_out() {
     let mut cluster = Cluster::prepare();
     let plain = cluster.server_command(0);
@@ -304,6 +312,7 @@ fn a_clone_of_a_server_is_refused_and_named() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
     let old = Cluster::start();
     let mut new = Cluster::prepare();
@@ -341,6 +350,7 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn status_names_a_member_that_was_not_restored_with_the_others() {
     let (old, mut new) = (Cluster::start(), Cluster::prepare());
     let file = old.directory().join("saved");
@@ -357,6 +367,7 @@ fn status_names_a_member_that_was_not_restored_with_the_others() {
 }
 
 #[tokio::test]
+#[ignore = "variant"]
 async fn a_restore_waits_for_the_ttl_of_a_node_in_any_epoch() {
     let (old, new) = (Cluster::start(), Cluster::prepare());
     let node = quorate_client::NodeSpec::new(quorate_client::NodeName::new("n").unwrap());
@@ -378,6 +389,7 @@ async fn a_restore_waits_for_the_ttl_of_a_node_in_any_epoch() {
 }
 
 #[tokio::test]
+#[ignore = "variant"]
 async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones() {
     let (old, new) = (Cluster::start(), Cluster::prepare());
     let client = quorate_client::Client::lazy([old.endpoint(0)], Default::default()).unwrap();
@@ -450,6 +462,7 @@ async fn a_client_behind_a_balancer_leaves_a_server_without_a_leader() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn advice_behind_a_balancer_names_the_server_whose_history_is_missing() {
     let mut cluster = Cluster::start();
     let targets = [0, 1].map(|it| cluster.endpoint(it).replace("http://", ""));
@@ -467,6 +480,7 @@ fn advice_behind_a_balancer_names_the_server_whose_history_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
     let (frozen, served) = (TcpListener::bind("127.0.0.1:0").unwrap(), Cluster::single());
     let targets = [
@@ -488,6 +502,7 @@ async fn a_client_behind_a_balancer_leaves_a_server_that_never_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn a_holder_behind_a_balancer_keeps_its_command_when_its_server_freezes() {
     let mut cluster = Cluster::start();
     let leader = cluster.leader().await;
@@ -516,6 +531,7 @@ async fn a_holder_behind_a_balancer_keeps_its_command_when_its_server_freezes() 
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
     let cluster = Cluster::single();
     await_writes(&cluster, 0);
@@ -538,6 +554,7 @@ fn an_agent_that_cannot_hear_its_orders_counts_as_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them() {
     use quorate_client::{NodeHealth, NodeName, NodeSpec, SessionOptions, StepOutcome};
     let cluster = Cluster::single();
@@ -586,6 +603,7 @@ async fn a_node_that_is_late_for_its_orders_keeps_its_session_and_refuses_them()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn a_session_is_resumed_past_any_number_of_silent_servers() {
     let mut cluster = Cluster::start();
     let leader = cluster.leader().await;

@@ -90,6 +90,7 @@ fn a_leader_stops_when_its_address_passes_to_another_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "variant"]
 async fn no_call_of_either_api_reaches_another_cluster() {
     let mut old = Cluster::single();
     let (identity, client) = (identity_of(&old), old.client());
@@ -128,6 +129,7 @@ async fn no_call_of_either_api_reaches_another_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "variant"]
 async fn an_endpoint_of_another_cluster_is_passed_over() {
     let (ours, other) = (Cluster::single(), Cluster::single());
     let (identity, endpoints) = (identity_of(&ours), [other.endpoint(0), ours.endpoint(0)]);
@@ -214,6 +216,7 @@ async fn a_restore_is_the_same_cluster_and_a_node_refuses_an_epoch_that_is_reuse
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restore_finds_the_epoch_of_a_running_server_and_of_a_former_directory() {
     let mut old = Cluster::single();
     identity_of(&old);
@@ -238,6 +241,7 @@ fn a_restore_finds_the_epoch_of_a_running_server_and_of_a_former_directory() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
     let mut old = Cluster::single();
     identity_of(&old);
@@ -283,6 +287,7 @@ fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_backup_is_replaced_only_by_one_of_its_own_cluster() {
     let mut old = Cluster::single();
     identity_of(&old);
@@ -295,6 +300,7 @@ fn a_backup_is_replaced_only_by_one_of_its_own_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "variant"]
 async fn a_new_client_takes_the_cluster_of_most_endpoints_and_refuses_a_tie() {
     let (ours, other) = (Cluster::single(), Cluster::single());
     let (identity, _) = (identity_of(&ours), identity_of(&other));
@@ -316,6 +322,7 @@ async fn a_new_client_takes_the_cluster_of_most_endpoints_and_refuses_a_tie() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_member_that_missed_a_restore_shares_its_epoch_only_for_an_hour() {
     let old = Cluster::single();
     identity_of(&old);

@@ -172,6 +172,7 @@ async fn watches_go_on_without_a_gap_when_the_leader_is_killed() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_watch_goes_on_without_a_gap_when_its_server_is_killed() {
     let mut cluster = Cluster::start();
     let out = cluster.directory().join("watched");

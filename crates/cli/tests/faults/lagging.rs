@@ -116,6 +116,7 @@ async fn a_follower_catches_up_although_snapshots_are_due_faster_than_one_is_sen
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "variant"]
 async fn a_client_with_a_password_keeps_its_leases_at_a_server_that_lags() {
     let mut cluster = Cluster::prepare();
     let [place, image] = ["frozen", "image"].map(|it| cluster.directory().join(it));

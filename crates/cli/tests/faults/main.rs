@@ -1,4 +1,6 @@
 //! Real servers, nodes, agents and databases that are killed, frozen, cut off or damaged.
+//!
+//! One test for each kind of fault runs by default. `.ci/full variants` runs the ignored ones.
 
 #![expect(
     clippy::unwrap_used,

@@ -275,6 +275,7 @@ fn every_member_is_replaced_under_load_and_no_write_is_lost() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn changes_that_make_no_sense_are_refused_with_their_reason() {
     let mut all = Growing::start(2);
     // Repeating a change succeeds, as after a lost answer.
@@ -332,6 +333,7 @@ fn changes_that_make_no_sense_are_refused_with_their_reason() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_joined_member_restarts_from_its_own_directory_and_an_empty_one_is_refused() {
     let mut all = Growing::start(1);
     let name = all.join(&["--promote"]);
@@ -366,6 +368,7 @@ fn a_joined_member_restarts_from_its_own_directory_and_an_empty_one_is_refused()
 }
 
 #[test]
+#[ignore = "variant"]
 fn recovery_is_refused_while_a_member_runs_that_only_the_dropped_entries_name() {
     let mut all = Growing::start(1);
     let name = all.join(&[]);
@@ -389,6 +392,7 @@ fn recovery_is_refused_while_a_member_runs_that_only_the_dropped_entries_name() 
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_was_away_follows_members_that_it_never_heard_of() {
     let mut all = Growing::start(1);
     all.cluster.kill_server(0);
@@ -406,6 +410,7 @@ fn a_server_that_was_away_follows_members_that_it_never_heard_of() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_was_away_follows_a_leader_that_has_moved() {
     let mut all = Growing::start(2);
     all.join(&[]);
@@ -448,6 +453,7 @@ fn a_server_that_was_away_follows_a_leader_that_has_moved() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_member_that_stood_still_while_it_was_removed_exits() {
     let mut all = Growing::start(1);
     let members = all.members();
@@ -500,6 +506,7 @@ fn snapshot_bytes(data: &Path) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_witness_saves_a_snapshot_after_few_large_entries() {
     let mut all = Growing::start_with(1, &["--snapshot-entries", "100000"]);
     let name = all.join(&["--witness"]);
@@ -515,6 +522,7 @@ fn a_witness_saves_a_snapshot_after_few_large_entries() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn the_only_full_server_beside_witnesses_cannot_be_drained() {
     let mut all = Growing::start_with(2, &[]);
     for old in ["s2", "s3"] {
@@ -584,6 +592,7 @@ fn two_servers_and_a_witness_outlive_the_leader() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_witness_keeps_the_log_for_an_absent_member_on_its_disk_alone() {
     let flags = &["--snapshot-entries", "10", "--snapshot-retain", "2"];
     let mut all = Growing::start_with(1, flags);
@@ -612,6 +621,7 @@ fn a_witness_keeps_the_log_for_an_absent_member_on_its_disk_alone() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_log_fetched_from_two_witnesses_is_compacted_without_a_further_snapshot() {
     let flags = &["--snapshot-entries", "40", "--snapshot-retain", "5"];
     let mut all = Growing::start_with(2, flags);
@@ -637,6 +647,7 @@ fn a_log_fetched_from_two_witnesses_is_compacted_without_a_further_snapshot() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_has_missed_a_new_member_does_not_deny_it() {
     let mut growing = Growing::start(1);
     growing.cluster.kill_server(0);

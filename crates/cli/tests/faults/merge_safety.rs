@@ -38,6 +38,7 @@ fn outcomes(writes: &[Value]) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_database_that_has_keys_only_for_a_moment_is_not_taken_for_another() {
     if !has_redis() {
         return;
@@ -55,6 +56,7 @@ fn a_database_that_has_keys_only_for_a_moment_is_not_taken_for_another() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_value_that_looks_like_commands_selects_no_database() {
     if !has_redis() {
         return;
@@ -72,6 +74,7 @@ fn a_value_that_looks_like_commands_selects_no_database() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn the_keys_that_unnamed_writes_leave_show_their_database() {
     if !has_redis() {
         return;
@@ -92,6 +95,7 @@ fn the_keys_that_unnamed_writes_leave_show_their_database() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_expired_key_does_not_point_to_its_namesake_in_another_database() {
     if !has_redis() {
         return;
@@ -109,6 +113,7 @@ fn an_expired_key_does_not_point_to_its_namesake_in_another_database() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_eviction_is_not_repeated_as_a_deletion() {
     if !has_redis() {
         return;
@@ -134,6 +139,7 @@ fn an_eviction_is_not_repeated_as_a_deletion() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_replica_does_not_take_its_primarys_evictions_for_deletions() {
     if !has_redis() {
         return;
@@ -161,6 +167,7 @@ fn a_replica_does_not_take_its_primarys_evictions_for_deletions() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_expired_hash_field_is_not_revived() {
     if !has_redis() {
         return;
@@ -222,6 +229,7 @@ fn crowd_out_divergences(set: &Set) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_late_copy_is_refused_without_the_ledger_although_the_servers_have_forgotten_the_first() {
     if !has_redis() {
         return;
@@ -250,6 +258,7 @@ fn a_late_copy_is_refused_without_the_ledger_although_the_servers_have_forgotten
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_lost_ledger_does_not_stop_the_tail_of_a_later_tenure() {
     if !has_redis() {
         return;
@@ -339,6 +348,7 @@ fn a_resolved_merge_outlasts_a_power_cut() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn brackets_in_a_keys_pattern_get_a_warning() {
     let set = Set::prepare(1);
     let home = &set.nodes[0].home;

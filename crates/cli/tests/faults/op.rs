@@ -168,6 +168,7 @@ fn a_migration_that_fails_asks_and_is_undone_in_reverse_order() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn what_cannot_run_is_refused_with_a_hint() {
     let store = Store::start("[commands.restart]\nrun = ['true']\n");
     let unknown = store.cluster.run(&["op", "run", "rolling", "reboot"]);
@@ -212,6 +213,7 @@ fn what_cannot_run_is_refused_with_a_hint() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_node_whose_agent_is_away_is_planned_and_counted_until_it_is_excluded() {
     let mut store =
         Store::start("[commands.restart]\nrun = ['sh', '-c', 'echo $QUORATE_NODE >> LOG']\n");

@@ -59,6 +59,7 @@ impl Service {
 }
 
 #[test]
+#[ignore = "variant"]
 fn no_node_is_stopped_just_after_another_host_has_died() {
     let mut service = Service::start("");
     service.agents[2].kill();
@@ -71,6 +72,7 @@ fn no_node_is_stopped_just_after_another_host_has_died() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_health_result_from_before_the_step_does_not_count() {
     let service = Service::start(RARELY);
     std::fs::write(service.path("n3.down"), "").unwrap();
@@ -106,6 +108,7 @@ fn a_version_that_keeps_crashing_stays_on_its_first_node() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_primary_goes_last_and_only_after_it_has_stepped_down() {
     let service = Service::start(
         r#"role.run = ["sh", "-c", "grep -q $QUORATE_NODE primary && echo PRIMARY || echo secondary"]

@@ -177,6 +177,7 @@ fn a_crash_of_a_node_counts_and_a_handover_does_not() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
     let cluster = Cluster::start();
     let words = "contend g --create --name n1 -- false";
@@ -189,6 +190,7 @@ fn a_command_that_fails_is_a_crash_also_if_nobody_follows() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_command_that_fails_does_not_spoil_the_handover_of_another_group() {
     let cluster = Cluster::single();
     // A long minimum tenure keeps the balancer from moving `x` to n2 before its command fails.
@@ -220,6 +222,7 @@ fn a_command_that_fails_does_not_spoil_the_handover_of_another_group() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_outage_goes_on_through_a_restart_of_the_servers() {
     let (mut cluster, traced) = start(1);
     let mut only = contend(&cluster, "n1", "6s");
@@ -240,6 +243,7 @@ fn an_outage_goes_on_through_a_restart_of_the_servers() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_frozen_node_is_no_crash() {
     let (cluster, traced) = start(3);
     let (first, _second) = (contend(&cluster, "n1", "9s"), contend(&cluster, "n2", "9s"));
@@ -283,6 +287,7 @@ fn a_power_cut_of_the_servers_counts_from_their_last_quorum() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
     let (mut cluster, traced) = start(1);
     let mut lost = contend(&cluster, "n1", "6s");
@@ -304,6 +309,7 @@ fn a_leader_that_is_lost_with_the_servers_has_one_outage_from_their_end() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
     let (cluster, _traced) = start(3);
     let mut only = contend(&cluster, "n1", "6s");
@@ -313,6 +319,7 @@ fn all_servers_know_the_cause_of_an_outage_that_goes_on() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_leader_that_leaves_without_a_successor_causes_an_outage() {
     let (cluster, traced) = start(1);
     let (first, _second) = (
@@ -334,6 +341,7 @@ fn a_leader_that_leaves_without_a_successor_causes_an_outage() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_forced_transfer_counts_the_wait_for_the_old_leader() {
     let (cluster, traced) = start(1);
     let (first, _second) = (
@@ -384,6 +392,7 @@ fn time_without_writes(set: &Set, old: usize, fault: Signal) -> u64 {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
     let Some((set, traced)) = start_redis() else {
         return;
@@ -413,6 +422,7 @@ fn a_switch_a_hang_and_a_crash_of_redis_read_differently() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_redis_that_is_lost_while_the_servers_are_down_counts_from_their_outage() {
     let Some((mut set, traced)) = start_redis() else {
         return;
@@ -457,6 +467,7 @@ fn a_redis_that_is_lost_while_the_servers_are_down_counts_from_their_outage() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
     let Some((set, traced)) = start_redis() else {
         return;

@@ -153,6 +153,7 @@ fn replicas_are_added_and_removed_and_a_stopped_agent_hands_over() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn rolling_restart_keeps_data_that_is_only_in_memory() {
     if !has_redis() {
         return;
@@ -196,6 +197,7 @@ fn rolling_restart_keeps_data_that_is_only_in_memory() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn manual_recovery_waits_for_an_operator_and_takes_the_newest_file() {
     for more in ["", "appendonly yes\nappendfsync always\n"]
         .into_iter()
@@ -397,6 +399,7 @@ fn failover_works_with_tls_and_acl_users_on_all_ports() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn agent_leaves_a_foreign_primary_alone_and_refuses_wrong_files() {
     if !has_redis() {
         return;
@@ -465,6 +468,7 @@ fn primary_that_cannot_save_is_replaced() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_that_is_created_again_begins_with_its_new_first_primary() {
     if !has_redis() {
         return;
@@ -479,6 +483,7 @@ fn set_that_is_created_again_begins_with_its_new_first_primary() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn only_replica_is_replaced_after_its_host_is_lost() {
     if !has_redis() {
         return;
@@ -505,6 +510,7 @@ fn only_replica_is_replaced_after_its_host_is_lost() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn fence_lets_a_transaction_end_whole() {
     if !has_redis() {
         return;
@@ -528,6 +534,7 @@ fn fence_lets_a_transaction_end_whole() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switch() {
     if !has_redis() {
         return;
@@ -563,6 +570,7 @@ fn replica_whose_link_is_up_but_carries_nothing_is_unhealthy_and_stalls_no_switc
 }
 
 #[test]
+#[ignore = "variant"]
 fn thousands_of_logical_databases_are_no_fault() {
     if !has_redis() {
         return;
@@ -577,6 +585,7 @@ fn thousands_of_logical_databases_are_no_fault() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn switch_fails_if_its_successor_cannot_be_promoted() {
     if !has_redis() {
         return;
@@ -595,6 +604,7 @@ fn switch_fails_if_its_successor_cannot_be_promoted() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn two_agents_of_one_server_are_reported() {
     if !has_redis() {
         return;
@@ -610,6 +620,7 @@ fn two_agents_of_one_server_are_reported() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn seal_that_was_stored_in_the_configuration_is_removed_at_the_start() {
     if !has_redis() {
         return;
@@ -632,6 +643,7 @@ fn seal_that_was_stored_in_the_configuration_is_removed_at_the_start() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn unfenced_primary_follows_its_successor_although_its_agent_has_lost_its_file() {
     if !has_redis() {
         return;
@@ -649,6 +661,7 @@ fn unfenced_primary_follows_its_successor_although_its_agent_has_lost_its_file()
 }
 
 #[test]
+#[ignore = "variant"]
 fn switch_does_not_wait_for_a_third_server_that_has_just_frozen() {
     if !has_redis() {
         return;
@@ -670,6 +683,7 @@ fn switch_does_not_wait_for_a_third_server_that_has_just_frozen() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() {
     if !has_redis() {
         return;
@@ -700,6 +714,7 @@ fn dead_primary_is_replaced_without_the_ttl_while_it_loads_or_its_agent_stops() 
 }
 
 #[test]
+#[ignore = "variant"]
 fn replicas_load_without_a_disk_and_are_repaired_after_the_primary_has_stalled() {
     if !has_redis() {
         return;
@@ -721,6 +736,7 @@ fn replicas_load_without_a_disk_and_are_repaired_after_the_primary_has_stalled()
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_in_a_new_session_leads_again_though_no_replica_has_a_vote() {
     if !has_redis() {
         return;
@@ -737,6 +753,7 @@ fn primary_in_a_new_session_leads_again_though_no_replica_has_a_vote() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn stopped_agent_waits_for_drained_replicas_to_catch_up() {
     if !has_redis() {
         return;
@@ -754,6 +771,7 @@ fn stopped_agent_waits_for_drained_replicas_to_catch_up() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_stops_when_its_agents_lose_their_last_role_or_their_user() {
     if !has_redis() {
         return;

@@ -4,6 +4,7 @@ use crate::support::access::fed;
 use crate::support::{eventually, quorate, run};
 
 #[test]
+#[ignore = "variant"]
 fn neither_a_waiting_removal_nor_a_new_password_harms_a_redis() {
     if !crate::support::redis_set::has_redis() {
         return;

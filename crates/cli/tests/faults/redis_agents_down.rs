@@ -44,6 +44,7 @@ fn writes_go_on_without_any_agent_until_no_member_is_attached() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_without_its_agent_is_named_and_is_replaced_only_when_it_fails() {
     if !has_redis() {
         return;
@@ -59,6 +60,7 @@ fn primary_without_its_agent_is_named_and_is_replaced_only_when_it_fails() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn agents_that_stop_together_or_one_by_one_leave_a_primary() {
     // Without a gap, each agent has ended before the next is stopped. The short ones meet a handover.
     let together = [0, 40, 100].map(|gap_ms| ([0, 1, 2], Some(gap_ms)));
@@ -90,6 +92,7 @@ fn agents_that_stop_together_or_one_by_one_leave_a_primary() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn agent_that_starts_without_the_servers_leaves_its_primary_serving() {
     if !has_redis() {
         return;

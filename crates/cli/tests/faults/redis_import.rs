@@ -176,6 +176,7 @@ fn self_signed(directory: &Path, name: &str, last_year: i32) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_moves_with_nameless_certificates_for_servers_and_for_clients() {
     if !has_redis() {
         return;
@@ -206,6 +207,7 @@ fn set_moves_with_nameless_certificates_for_servers_and_for_clients() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_moves_with_a_self_signed_certificate_and_refuses_another() {
     if !has_redis() {
         return;
@@ -231,6 +233,7 @@ fn set_moves_with_a_self_signed_certificate_and_refuses_another() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_moves_on_ipv6() {
     if std::net::TcpListener::bind("[::1]:0").is_err() {
         return eprintln!("SKIPPED: no IPv6");
@@ -243,6 +246,7 @@ fn set_moves_on_ipv6() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn hand_written_file_is_read_as_sentinel_reads_it() {
     let (directory, port) = (tempfile::tempdir().unwrap(), free_ports(1)[0]);
     let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();

@@ -61,6 +61,7 @@ fn primary_is_replaced_while_a_new_replica_loads() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_is_replaced_while_a_replica_that_fell_behind_loads() {
     if !has_redis() {
         return;
@@ -84,6 +85,7 @@ fn primary_is_replaced_while_a_replica_that_fell_behind_loads() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn replica_that_is_parked_while_it_loads_never_acknowledges() {
     for diskless in ["yes", "no"].into_iter().filter(|_| has_redis()) {
         let mut set = Set::prepare(2);

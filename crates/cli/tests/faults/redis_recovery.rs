@@ -73,6 +73,7 @@ fn newest_append_only_file_wins_after_a_power_cut_also_if_it_was_rewritten() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn cache_without_files_recovers_empty() {
     if !has_redis() {
         return;
@@ -87,6 +88,7 @@ fn cache_without_files_recovers_empty() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn recovery_waits_for_an_instance_that_misses_its_files() {
     if !has_redis() {
         return;
@@ -113,6 +115,7 @@ fn recovery_waits_for_an_instance_that_misses_its_files() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_with_synced_files_leads_again_after_a_crash_while_a_host_is_off() {
     if !has_redis() {
         return;
@@ -130,6 +133,7 @@ fn primary_with_synced_files_leads_again_after_a_crash_while_a_host_is_off() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn operator_names_a_winner_whose_data_is_older() {
     if !has_redis() {
         return;
@@ -184,6 +188,7 @@ fn set_is_restored_from_a_backup_on_a_replica_or_on_its_primary() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn position_of_a_file_ends_with_the_flush_for_a_sync_that_fails() {
     if !has_redis() {
         return;
@@ -210,6 +215,7 @@ fn position_of_a_file_ends_with_the_flush_for_a_sync_that_fails() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn no_winner_is_chosen_while_an_instance_may_run_without_its_agent() {
     if !has_redis() {
         return;
@@ -242,6 +248,7 @@ fn no_winner_is_chosen_while_an_instance_may_run_without_its_agent() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn synced_file_that_has_lost_its_end_does_not_win() {
     if !has_redis() {
         return;
@@ -262,6 +269,7 @@ fn synced_file_that_has_lost_its_end_does_not_win() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_with_synced_files_leads_again_after_a_shutdown_while_a_host_is_off() {
     if !has_redis() {
         return;
@@ -295,6 +303,7 @@ fn shut_down_redis(set: &mut Set, n: usize) {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_comes_back_from_an_orderly_shutdown_without_one_of_its_hosts() {
     let cases = [
         ("appendonly yes\n", 0),
@@ -318,6 +327,7 @@ fn set_comes_back_from_an_orderly_shutdown_without_one_of_its_hosts() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn host_that_is_restored_from_an_image_of_its_disk_does_not_win() {
     if !has_redis() {
         return;
@@ -350,6 +360,7 @@ fn host_that_is_restored_from_an_image_of_its_disk_does_not_win() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn set_comes_back_from_a_power_cut_before_its_old_sessions_expire() {
     if !has_redis() {
         return;
@@ -361,6 +372,7 @@ fn set_comes_back_from_a_power_cut_before_its_old_sessions_expire() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn last_host_of_a_site_that_was_shut_down_goes_on_when_the_loss_is_accepted() {
     if !has_redis() {
         return;
@@ -377,6 +389,7 @@ fn last_host_of_a_site_that_was_shut_down_goes_on_when_the_loss_is_accepted() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn file_that_stopped_growing_before_a_restart_does_not_win() {
     let cases = [
         ("redis-cli -p $PORT config set appendonly no", false),
@@ -405,6 +418,7 @@ fn file_that_stopped_growing_before_a_restart_does_not_win() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn restore_ends_also_if_the_backup_is_the_current_data() {
     if !has_redis() {
         return;
@@ -422,6 +436,7 @@ fn restore_ends_also_if_the_backup_is_the_current_data() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn backup_is_restored_on_an_instance_that_was_stopped_before() {
     if !has_redis() {
         return;
@@ -451,6 +466,7 @@ fn backup_is_restored_on_an_instance_that_was_stopped_before() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn newest_file_wins_against_a_replica_that_was_shut_down_long_before() {
     if !has_redis() {
         return;
@@ -474,6 +490,7 @@ fn newest_file_wins_against_a_replica_that_was_shut_down_long_before() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn old_file_gets_no_newer_position_when_appending_ends() {
     if !has_redis() {
         return;

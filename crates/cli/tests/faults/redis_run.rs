@@ -284,6 +284,7 @@ fn hosts_go_on_from_the_files_of_the_last_release() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn sigterm_hands_the_primary_over_while_the_server_still_votes() {
     if !has_redis() {
         return;
@@ -350,6 +351,7 @@ fn a_host_with_an_empty_disk_joins_again_by_itself() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_server_that_fails_starts_again_beside_its_agent() {
     if !has_redis() {
         return;
@@ -366,6 +368,7 @@ fn a_server_that_fails_starts_again_beside_its_agent() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_running_replication_keeps_its_primary_and_the_settings_of_its_sentinels() {
     if !has_redis() {
         return;
@@ -398,6 +401,7 @@ fn a_running_replication_keeps_its_primary_and_the_settings_of_its_sentinels() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_person_corrects_the_file_and_chooses_between_two_instances_with_data() {
     if !has_redis() {
         return;
@@ -430,6 +434,7 @@ fn a_person_corrects_the_file_and_chooses_between_two_instances_with_data() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn only_holders_of_the_file_reach_the_servers_and_the_agents_status() {
     let mut site = Site::new();
     site.start_manager(0);
@@ -458,6 +463,7 @@ fn only_holders_of_the_file_reach_the_servers_and_the_agents_status() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn mistakes_are_refused_with_the_way_out() {
     let mut site = Site::without_file();
     site.run(0, &["redis", "run"]).hints("quorate redis init");
@@ -487,6 +493,7 @@ fn mistakes_are_refused_with_the_way_out() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn two_instances_fail_over_with_a_third_host_that_sentinel_ran_alone_on() {
     if !has_redis() {
         return;

@@ -58,6 +58,7 @@ fn slow_script_ends_on_its_primary_and_an_endless_one_costs_the_tenure() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn reads_go_on_while_no_instance_can_save() {
     if !has_redis() {
         return;
@@ -83,6 +84,7 @@ fn reads_go_on_while_no_instance_can_save() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn passwords_that_no_longer_work_are_named_and_a_reload_brings_new_ones() {
     if !has_redis() {
         return;
@@ -145,6 +147,7 @@ fn passwords_that_no_longer_work_are_named_and_a_reload_brings_new_ones() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn fence_works_without_config_and_a_second_load_is_harmless() {
     for name in ["hidden", ""].into_iter().filter(|_| has_redis()) {
         let redis = format!("rename-command CONFIG '{name}'\nenable-module-command local\n");
@@ -168,6 +171,7 @@ fn fence_works_without_config_and_a_second_load_is_harmless() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn replica_that_cannot_sync_keeps_no_other_out_of_a_new_set() {
     if !has_redis() {
         return;
@@ -203,6 +207,7 @@ fn replica_that_cannot_sync_keeps_no_other_out_of_a_new_set() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn primary_goes_on_while_restored_servers_wait() {
     if !has_redis() {
         return;
@@ -230,6 +235,7 @@ fn primary_goes_on_while_restored_servers_wait() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_full_redis_is_named_and_keeps_its_role() {
     if !has_redis() {
         return;
@@ -258,6 +264,7 @@ fn a_full_redis_is_named_and_keeps_its_role() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn older_instance_takes_over_from_a_newer_one() {
     let Some(newer) = std::env::var_os("REDIS_NEWER").filter(|_| has_redis()) else {
         return eprintln!("SKIPPED: REDIS_NEWER names no server that is newer than redis-server");

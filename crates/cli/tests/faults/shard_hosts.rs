@@ -50,6 +50,7 @@ async fn nodes_that_are_cut_off_beyond_their_ttl_delete_no_shard() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn node_that_was_refused_for_a_while_learns_its_shards_again() {
     let cluster = Cluster::single();
     let create = ["shards", "create", "store", "--count", "2"];

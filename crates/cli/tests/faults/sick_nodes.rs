@@ -135,6 +135,7 @@ fn start_hosts(cluster: &Cluster) -> watch::Sender<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn follower_that_hangs_is_shown_and_a_drain_passes_it_over() {
     let cluster = Cluster::single();
     let isolate = start_hosts(&cluster);
@@ -153,6 +154,7 @@ async fn follower_that_hangs_is_shown_and_a_drain_passes_it_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "variant"]
 async fn leader_that_reaches_no_follower_is_replaced() {
     let cluster = Cluster::single();
     let isolate = start_hosts(&cluster);
@@ -195,6 +197,7 @@ fn start_freshest(cluster: &Cluster) -> [Process; 3] {
 }
 
 #[test]
+#[ignore = "variant"]
 fn freshest_group_without_writes_survives_its_first_leader() {
     let cluster = Cluster::single();
     let mut nodes = start_freshest(&cluster);
@@ -203,6 +206,7 @@ fn freshest_group_without_writes_survives_its_first_leader() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn empty_followers_do_not_replace_a_first_leader_that_had_writes() {
     let cluster = Cluster::single();
     let mut nodes = start_freshest(&cluster);

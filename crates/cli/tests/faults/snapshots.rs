@@ -96,6 +96,7 @@ fn a_snapshot_saved_under_load_is_restored_as_another_cluster() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own() {
     let mut old = Cluster::start();
     let file = old.directory().join("saved");
@@ -124,6 +125,7 @@ fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "variant"]
 async fn a_lease_that_may_hold_a_lock_cannot_be_renewed_after_a_restore() {
     let kv_of = |cluster: &Cluster| {
         let client = Client::lazy(cluster.endpoints(), ClientOptions::default());
@@ -238,6 +240,7 @@ fn what_is_no_snapshot_or_is_damaged_is_refused() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn what_is_sent_and_is_no_snapshot_leaves_no_file() {
     let Some(etcd) = crate::support::etcd::Etcd::start() else {
         return;
@@ -253,6 +256,7 @@ fn what_is_sent_and_is_no_snapshot_leaves_no_file() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     use std::os::unix::fs::{PermissionsExt, symlink};
     let cluster = Cluster::start();

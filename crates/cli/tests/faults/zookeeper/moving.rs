@@ -30,6 +30,7 @@ fn restore(file: &str, into: &Cluster, flags: &[&str]) -> Said {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_import_is_refused_if_it_would_need_approvals() {
     let (source, target) = (Servers::start(1, &[]), Servers::start(1, &[]));
     let cluster = &target.cluster;
@@ -112,6 +113,7 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn an_import_from_the_clusters_own_port_is_refused_before_it_writes() {
     let servers = Servers::start(1, &[]);
     let from = servers.ports[0].address();
@@ -123,6 +125,7 @@ fn an_import_from_the_clusters_own_port_is_refused_before_it_writes() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn the_audit_log_does_not_answer_for_a_znode_across_an_import() {
     let (source, target) = (Servers::start(1, &[]), Servers::start(1, &[]));
     let cluster = &target.cluster;
@@ -141,6 +144,7 @@ fn the_audit_log_does_not_answer_for_a_znode_across_an_import() {
 }
 
 #[tokio::test]
+#[ignore = "variant"]
 async fn a_failed_import_can_be_abandoned() {
     let servers = Servers::start(1, &[]);
     let abandon = || servers.cluster.run(&["import", "zookeeper", "--abandon"]);
@@ -163,6 +167,7 @@ async fn a_failed_import_can_be_abandoned() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_recovery_counts_the_timeouts_of_the_sessions_that_it_drops() {
     let mut servers = Servers::start(1, &["--zookeeper-session-timeout-ms-max=300000"]);
     servers.connect(0, &Hello::new(300_000));
@@ -173,6 +178,7 @@ fn a_recovery_counts_the_timeouts_of_the_sessions_that_it_drops() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restore_waits_for_the_longest_timeout_that_the_port_allows() {
     let old = Servers::start(1, &[]);
     old.open(0);
@@ -186,6 +192,7 @@ fn a_restore_waits_for_the_longest_timeout_that_the_port_allows() {
 }
 
 #[test]
+#[ignore = "variant"]
 fn a_restore_keeps_the_tree_and_ends_its_sessions() {
     let mut old = Servers::start(1, &[]);
     let mut session = old.connect(0, &Hello::new(10_000));
