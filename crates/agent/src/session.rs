@@ -309,8 +309,6 @@ pub(crate) async fn serve_steps(
     loop {
         let options = SessionOptions {
             ttl,
-            // A reload may bring a new password.
-            retries_refusals: true,
             ..SessionOptions::default()
         };
         let opened = tokio::select! {

@@ -46,9 +46,6 @@ pub struct SessionOptions {
     pub health: Arc<dyn Fn() -> bool + Send + Sync>,
     /// How long opening may take. It waits while an earlier session of the same node lives.
     pub open_timeout: Duration,
-    /// Whether to keep trying when the servers refuse to resume the session, as for an outdated
-    /// password. Set it if the program can get new credentials. By default the session ends.
-    pub retries_refusals: bool,
 }
 
 impl SessionOptions {
@@ -70,7 +67,6 @@ impl Default for SessionOptions {
             node: None,
             health: Arc::new(|| true),
             open_timeout: Duration::from_secs(15),
-            retries_refusals: false,
         }
     }
 }

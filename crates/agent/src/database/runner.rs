@@ -214,8 +214,6 @@ impl Runner {
                 client: client.clone(),
                 options: SessionOptions {
                     ttl,
-                    // A reload may bring a new password.
-                    retries_refusals: true,
                     ..SessionOptions::for_node(spec)
                 },
                 hosting: None,

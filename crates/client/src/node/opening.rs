@@ -1,5 +1,6 @@
 //! Opens a node's next session, however long the servers are away.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -32,7 +33,11 @@ pub(super) async fn open(
             }
         }
         let error = match client.open_session(options.clone()).await {
-            Ok(opened) => return Ok(opened),
+            Ok((session, events)) => {
+                // After a refused resume, opening the next session reports the refusal.
+                (session.shared().ends_when_refused).store(true, Ordering::Relaxed);
+                return Ok((session, events));
+            }
             Err(error) => error,
         };
         match error.kind() {

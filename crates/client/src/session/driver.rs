@@ -430,7 +430,7 @@ impl Driver {
                 return self.gone();
             }
             if error.kind == ApiErrorKind::OtherCluster
-                || is_final && !self.options.retries_refusals
+                || is_final && self.shared.ends_when_refused.load(Ordering::Relaxed)
             {
                 return self.give_up(&error);
             }

@@ -48,6 +48,9 @@ pub(crate) struct Shared {
     pub(crate) taken: AtomicU64,
     /// Whether the session has asked for directives about shards.
     pub(crate) hosts_replicas: AtomicBool,
+    /// Whether a refused resume ends the session. If not, it retries: its owner may set a new
+    /// password meanwhile.
+    pub(crate) ends_when_refused: AtomicBool,
     /// How many offers it has made as an agent.
     pub(crate) offers: AtomicU64,
     /// As an agent: the latest start of its node's service that it has heard of.
@@ -128,6 +131,7 @@ impl Shared {
             client,
             taken: AtomicU64::new(0),
             hosts_replicas: AtomicBool::new(false),
+            ends_when_refused: AtomicBool::new(false),
             offers: AtomicU64::new(0),
             service_start: watch::Sender::default(),
             orders_heard: Mutex::new(None),
