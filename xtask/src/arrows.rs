@@ -65,7 +65,6 @@ const TABLE: &[Row] = &[
     ),
     row("store", &["client"]),
     row("kit", &[]),
-    row("unit-tests", &[]),
     row("frontend", &["types", "text", "wire", "client", "server"]),
     row(
         "lab",
@@ -164,7 +163,8 @@ pub(crate) fn problems(metadata: &Value) -> Vec<String> {
     packages
         .iter()
         .filter(|package| {
-            !["xtask", "quorate-trials"].contains(&package["name"].as_str().unwrap_or(""))
+            let name = package["name"].as_str().unwrap_or("");
+            !["xtask", "quorate-trials"].contains(&name) && !name.ends_with("-unit-tests")
         })
         .flat_map(problems_of)
         .collect()
