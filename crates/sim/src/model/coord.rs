@@ -20,7 +20,8 @@ use std::fmt;
 use std::hash::Hasher as _;
 
 use quorate_coord::{
-    Command, Envelope, Event, NodeSpec, Outcome, RequestKey, SharedDirective, State,
+    Command, Envelope, Event, FEATURE_LEVEL_MAX, NodeSpec, Outcome, RequestKey, SharedDirective,
+    State,
 };
 use quorate_types::{
     ClusterTime, ContractVersion, GroupName, GroupSpec, LogIndex, NodeName, Principal, SessionKey,
@@ -220,9 +221,11 @@ impl Model for Coord {
             index: LogIndex::ZERO,
             ghosts: vec![Ghost::default(); self.groups.len()],
         };
-        let mut commands = vec![Command::CreateGroups {
-            groups: self.groups.clone(),
-        }];
+        let (level, groups) = (FEATURE_LEVEL_MAX, self.groups.clone());
+        let mut commands = vec![
+            Command::RaiseFeatureLevel { level },
+            Command::CreateGroups { groups },
+        ];
         if let Some(promise) = self.promise {
             commands.push(self.open(promise.good));
         }

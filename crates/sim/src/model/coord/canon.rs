@@ -17,7 +17,12 @@
 //!   refused without effect, and tokens never exceed the revision.
 //! - *Failures in a row* stop counting where the doubled cool-down reaches its maximum.
 //! - *The record* (`history`, `granted_at`, `since`, `opened_at`, `won_by`, the applied index) is
-//!   dropped, since no rule reads it.
+//!   dropped, since no rule reads it. So are the key space, the audit log, and the revision that
+//!   outdates previews of a loss, which no command of the model reads.
+//!
+//! One rule can merge states with different futures: of the times when a voter was seen and a
+//! successor failed, only "in this tick" or "earlier" is kept. Both count for ten minutes, which
+//! would multiply the states by 600 each. The simulator covers their lapse.
 
 use std::fmt::Display;
 use std::hash::Hasher as _;
@@ -47,6 +52,8 @@ enum Rule {
     Group,
     /// A pair of a session and a group.
     Cursor,
+    /// A list of sessions, each with a time.
+    Failure,
     /// The time left.
     Left,
     /// The age, up to a maximum.
@@ -54,27 +61,13 @@ enum Rule {
     AtMost(u64),
 }
 
-/// Names for the row in which the model's states are stored (`snapshot/flat.rs` of `coord`).
-const STATE_FIELDS: [&str; 13] = [
-    "header",
-    "session_last",
-    "group_last",
-    "sessions",
-    "nodes",
-    "groups",
-    "dedup",
-    "balance",
-    "sweep",
-    "alarms",
-    "auth",
-    "kv",
-    "granting_from",
-];
-
+/// `of` is the name of a struct, or the tag of the section whose stored type it is.
 fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
     match (of, field) {
         ("Header", "applied_index" | "applied_term" | "revision" | "cluster_time")
-        | ("State", "session_last" | "group_last" | "kv")
+        | ("sessions" | "groups", "last")
+        | ("kv" | "audit", _)
+        | ("PollMemory", "changed")
         | ("SessionKey" | "GroupKey", "created")
         | ("TenureId", "incarnation")
         | ("TenureId" | "Predecessor", "number")
@@ -82,12 +75,17 @@ fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
         | ("GroupBody", "spec_revision" | "number_last" | "token_last" | "history")
         | ("Contender" | "Pending", "since")
         | ("Tenure", "number" | "token" | "won_by" | "granted_at") => Rule::Drop,
-        ("State", "sessions")
+        ("sessions", "by_id")
+        | ("PollMemory", "answers" | "released_by" | "silent")
         | ("GroupBody", "contenders")
         | ("Tenure", "holder" | "asked" | "reports")
         | ("Node" | "Successor" | "FaultReport", "session")
         | ("SessionKey", "id") => Rule::Session,
-        ("State", "groups") | ("Group", "id") | ("Sweep", "cursor") => Rule::Group,
+        ("groups", "by_id" | "polls" | "turnovers" | "troubles")
+        | ("Group", "id")
+        | ("Sweep", "cursor") => Rule::Group,
+        ("Trouble", "failed") => Rule::Failure,
+        ("Voter", "seen_at") | ("PollMemory", "displaced_at") => Rule::Ago(1),
         ("Balance", "cursor") => Rule::Cursor,
         ("GroupBody", "calm_until" | "wake")
         | ("Tenure", "deadline")
@@ -114,7 +112,7 @@ pub fn hash_state(state: &State, scale: &Scale, hash: &mut Hash128) {
         groups: Vec::new(),
         now: state.cluster_time().0,
         rule: Rule::AsIs,
-        has_begun: false,
+        section: "",
         is_in_groups: false,
     };
     state
@@ -162,8 +160,8 @@ struct Canon<'a> {
     now: u64,
     /// The rule for numbers at this place.
     rule: Rule,
-    /// Whether the walk has entered the outermost tuple, which is the state.
-    has_begun: bool,
+    /// The tag of the section that begins, if a rule names it.
+    section: &'static str,
     /// Whether the walk is inside the image's groups.
     is_in_groups: bool,
 }
@@ -184,7 +182,7 @@ impl Canon<'_> {
             Rule::Left => number.saturating_sub(self.now),
             Rule::Ago(bound) => self.now.saturating_sub(number).min(bound),
             Rule::AtMost(bound) => number.min(bound),
-            Rule::Cursor => unreachable!("a cursor is a pair"),
+            Rule::Cursor | Rule::Failure => unreachable!("these are pairs"),
         };
         self.hash.write_u64(canonical);
         Ok(())
@@ -211,7 +209,7 @@ macro_rules! numbers {
 /// The parts of a compound value.
 struct Parts<'b, 'a> {
     canon: &'b mut Canon<'a>,
-    /// The struct's name, or empty for other types.
+    /// The struct's name, `tuple`, or empty for other types.
     of: &'static str,
     at: u64,
 }
@@ -245,6 +243,8 @@ impl<'b, 'a> ser::Serializer for &'b mut Canon<'a> {
         Ok(())
     }
     fn serialize_str(self, v: &str) -> Hashed {
+        let mut tags = ["kv", "sessions", "groups", "audit"].into_iter();
+        self.section = tags.find(|tag| *tag == v).unwrap_or_default();
         self.serialize_bytes(v.as_bytes())
     }
     fn serialize_bytes(self, v: &[u8]) -> Hashed {
@@ -293,8 +293,7 @@ impl<'b, 'a> ser::Serializer for &'b mut Canon<'a> {
         Ok(Parts::new(self, ""))
     }
     fn serialize_tuple(self, _: usize) -> Result<Self::SerializeTuple, HashError> {
-        let is_inner = std::mem::replace(&mut self.has_begun, true);
-        Ok(Parts::new(self, if is_inner { "" } else { "State" }))
+        Ok(Parts::new(self, "tuple"))
     }
     fn serialize_tuple_struct(
         self,
@@ -322,7 +321,8 @@ impl<'b, 'a> ser::Serializer for &'b mut Canon<'a> {
         name: &'static str,
         _: usize,
     ) -> Result<Self::SerializeStruct, HashError> {
-        Ok(Parts::new(self, name))
+        let section = std::mem::take(&mut self.section);
+        Ok(Parts::new(self, if name == "V1" { section } else { name }))
     }
     fn serialize_struct_variant(
         self,
@@ -342,22 +342,19 @@ impl<'b, 'a> Parts<'b, 'a> {
     }
 
     fn element<T: Serialize + ?Sized>(&mut self, v: &T) -> Hashed {
-        if self.of == "State" {
-            self.at += 1;
-            return self.field(STATE_FIELDS[self.at as usize - 1], v);
-        }
-        let rule = match self.canon.rule {
-            Rule::Cursor if self.at == 0 => Rule::Session,
-            Rule::Cursor => Rule::Group,
-            other => other,
+        let rule = match (self.canon.rule, self.of, self.at) {
+            (Rule::Cursor | Rule::Failure, "tuple", 0) => Rule::Session,
+            (Rule::Cursor, "tuple", _) => Rule::Group,
+            (Rule::Failure, "tuple", _) => Rule::Ago(1),
+            (other, ..) => other,
         };
         self.at += 1;
         self.canon.under(rule, v)
     }
 
     fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, v: &T) -> Hashed {
-        if self.of == "State" {
-            self.canon.is_in_groups = name == "groups";
+        if self.of == "groups" {
+            self.canon.is_in_groups = name == "by_id";
         }
         match rule(self.of, name, self.canon.scale) {
             Rule::Drop => Ok(()),
@@ -418,9 +415,12 @@ impl ser::SerializeMap for Parts<'_, '_> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_types::{LogIndex, Term};
+    use quorate_types::LogIndex;
 
     use super::*;
+    use crate::model::coord::sizes::plain;
+    use crate::model::coord::{Coord, TERM};
+    use crate::model::explorer::Model as _;
 
     /// If the rules stop matching the stored form, the model check never ends.
     #[test]
@@ -435,8 +435,9 @@ mod tests {
             hash_state(state, &scale, &mut hash);
             hash.finish128()
         };
-        let mut later = State::new();
-        later.note_applied(LogIndex(1), Term(1));
-        assert_eq!(fingerprint(&later), fingerprint(&State::new()));
+        let state = Coord::new(2, vec![plain()]).initial().state;
+        let mut later = state.clone();
+        later.note_applied(LogIndex(100), TERM);
+        assert_eq!(fingerprint(&later), fingerprint(&state));
     }
 }
