@@ -207,7 +207,7 @@ impl Session {
         self.opened.ttl
     }
 
-    /// The smallest TTL that should outlast a change of the backbone's leader, by its timing.
+    /// The smallest TTL that should outlast a change of the cluster's leader, by its timing.
     #[must_use]
     pub fn ttl_min_safe(&self) -> Duration {
         self.opened.ttl_min_safe

@@ -1,4 +1,4 @@
-//! The backbone's membership as entries carry it: the voters, the shape of their quorums, and the
+//! The cluster's membership as entries carry it: the voters, the shape of their quorums, and the
 //! members' addresses. Quorum arithmetic is in `quorum.rs`, changes are in `membership.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -25,7 +25,7 @@ use crate::{
 /// Larger terms and indexes from outside are rejected, so that counting on never overflows.
 const COUNTER_MAX: u64 = u64::MAX / 2;
 
-/// One replica's part of the backbone protocol.
+/// One replica's part of the consensus protocol.
 ///
 /// The caller carries out the [`Output`]s in order, reports durable writes to
 /// [`on_persisted`](Self::on_persisted), and calls [`on_tick`](Self::on_tick) at

@@ -14,7 +14,7 @@ pub enum Body<C> {
     /// The first entry of a leader's term. Committing it commits what earlier terms left (Raft
     /// thesis, section 3.6.2).
     OwnTerm,
-    /// A change of the backbone's membership or quorum shape.
+    /// A change of the cluster's membership or quorum shape.
     Configuration(Arc<Configuration>),
     /// A command for the state machine.
     Command(Arc<C>),

@@ -1,4 +1,4 @@
-//! The backbone protocol: elections, the replicated log, snapshots and read rounds. Raft after
+//! The consensus protocol: elections, the replicated log, snapshots and read rounds. Raft after
 //! Ongaro's thesis, sans-IO: no clocks, threads, files, sockets or OS randomness. Time and messages
 //! come in as parameters, effects go out as [`Output`]s.
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::reply::{Outcome, done};
 
-/// An election of the backbone.
+/// An election among the servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Election {
     /// The term that it began.

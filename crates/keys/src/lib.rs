@@ -91,7 +91,7 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// A vote in the backbone, as its voter signs it.
+/// A vote among the servers, as its voter signs it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The term.

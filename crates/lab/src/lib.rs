@@ -1,4 +1,5 @@
-//! `quorate demo` and `quorate bench`: they start clusters on this machine, break them, and measure.
+//! `quorate demo` and `quorate bench`: they start clusters on this machine, break them, and
+//! measure.
 //!
 //! No server, agent or other command uses this crate.
 

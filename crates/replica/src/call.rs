@@ -62,7 +62,7 @@ pub enum Request {
     /// A linearizable read. Answered once this server's published version includes everything that
     /// was committed when the call arrived.
     Read,
-    /// Transfer the backbone's leadership to another replica.
+    /// Transfer the cluster's leadership to another replica.
     TransferLeader {
         /// The replica. `None`: the best of the caught-up voters.
         to: Option<ReplicaId>,
@@ -114,7 +114,7 @@ pub enum Response {
         /// The read index.
         index: LogIndex,
     },
-    /// The transfer of the backbone's leadership has started.
+    /// The transfer of the cluster's leadership has started.
     Transferring,
     /// Nothing was done, or will be. Try again.
     Refused(Refusal),
@@ -225,7 +225,7 @@ impl Request {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// No leader was known in time.
-    #[error("the backbone has no leader that this server can reach")]
+    #[error("the cluster has no leader that this server can reach")]
     NoLeader,
     /// The call was forwarded to a server that does not lead.
     #[error("the server no longer leads (leader: {})", OrNone(.leader))]

@@ -9,7 +9,7 @@ use quorate_types::{DriftBound, FeatureLevel};
 /// Settings of one replica.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Settings of the backbone protocol.
+    /// Settings of the consensus protocol.
     pub consensus: quorate_consensus::Config,
     /// This member's key, with which it signs votes.
     pub key: MemberKey,

@@ -2,7 +2,7 @@
 //!
 //! A transaction may read megabytes. The leader then answers only with the entry's index, and the
 //! asking server takes the outcome from its own apply, which has the same result
-//! (docs/internals/backbone.md#calls-at-a-follower).
+//! (docs/internals/consensus.md#calls-at-a-follower).
 
 use std::collections::BTreeMap;
 

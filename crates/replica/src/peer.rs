@@ -21,7 +21,7 @@ pub enum PeerMessage {
     Consensus(Message<Envelope>),
     /// Calls of the sender's clients, for the leader. Any other receiver refuses them, so that
     /// forwarding never loops. A repeated command is neither accepted again nor answered
-    /// (docs/internals/backbone.md#calls-at-a-follower).
+    /// (docs/internals/consensus.md#calls-at-a-follower).
     Forward {
         /// The sender's process. Call numbers start again with each, so answers to an earlier
         /// process must not count.
@@ -53,7 +53,7 @@ pub enum PeerMessage {
         digest: Option<StateDigest>,
     },
     /// A message relayed around a broken link
-    /// (docs/internals/backbone.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
+    /// (docs/internals/consensus.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
     Relayed {
         /// The original sender.
         origin: ReplicaId,
@@ -123,7 +123,7 @@ pub enum RecordPart {
     Copied,
 }
 
-/// Most replicas between sender and receiver: all other voters of the largest backbone.
+/// Most replicas between sender and receiver: all other voters of the largest cluster.
 const HOPS_MAX: u8 = 5;
 
 /// What a relayed message may contain. Decoding into this type prevents endless nesting in hostile

@@ -1,5 +1,5 @@
 //! Relaying: a replica that cannot reach another one directly uses those that reach both
-//! (docs/internals/backbone.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
+//! (docs/internals/consensus.md#who-is-cut-off-from-the-leader-reaches-it-through-others).
 //!
 //! A replica that loses the leader sends pre-vote requests. A follower that refuses one because it
 //! hears the leader relays it to the leader. Each replica on the way learns where the request came

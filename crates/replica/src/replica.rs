@@ -31,7 +31,7 @@ use crate::status::Status;
 use crate::taken::Taken;
 use crate::wall_clock::WallClock;
 
-/// One server of the backbone, without its I/O.
+/// One server of the cluster, without its I/O.
 ///
 /// Pass every event to [`step`](Self::step), and [`Input::Tick`] by [`deadline`](Self::deadline) at
 /// the latest. Carry out the [`Output`]s in order.

@@ -1,5 +1,5 @@
 //! Makes sure that a forwarded call is accepted only once, however often the message arrives
-//! (docs/internals/backbone.md#calls-at-a-follower).
+//! (docs/internals/consensus.md#calls-at-a-follower).
 
 use std::collections::BTreeMap;
 

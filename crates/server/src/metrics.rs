@@ -67,10 +67,10 @@ macro_rules! metrics {
 
 metrics! {
     has_leader: Gauge = "quorate_backbone_has_leader",
-        "1 while this server knows the backbone's leader.";
-    is_leader: Gauge = "quorate_backbone_is_leader", "1 while this server leads the backbone.";
+        "1 while this server knows the cluster's leader.";
+    is_leader: Gauge = "quorate_backbone_is_leader", "1 while this server leads the cluster.";
     members: Gauge = "quorate_backbone_members", "Members of the cluster, of every kind.";
-    term: Gauge = "quorate_backbone_term", "The backbone's term.";
+    term: Gauge = "quorate_backbone_term", "The cluster's term.";
     leader_changes: Counter = "quorate_backbone_leader_changes_total",
         "How often this server learned of a new leader.";
     elections: Counter = "quorate_backbone_elections_total",

@@ -327,7 +327,7 @@ impl RunningServer {
     /// The process may end right after this without losing anything that was acknowledged.
     pub async fn leave(&mut self) {
         if self.role_view().role == Role::Leader && self.has_possible_successor() {
-            tracing::info!("handing the backbone's leadership over");
+            tracing::info!("handing the cluster's leadership over");
             // An attempt fails while its successor lags.
             let asking = async {
                 loop {

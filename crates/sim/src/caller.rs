@@ -282,7 +282,7 @@ impl World {
         self.at(at, Event::Caller { caller, operation });
     }
 
-    /// Checks that a server named as the backbone's next leader can lead.
+    /// Checks that a server named as the cluster's next leader can lead.
     fn transfer_answered(&mut self, server: usize, to: ReplicaId, response: &Response) {
         let running = self.servers[server].running.as_ref();
         let known = running.map(|running| &**running.replica.configuration());
@@ -293,7 +293,7 @@ impl World {
         }
         self.judge(Err(Violation {
             checker: "changes_are_told",
-            guarantee: "the backbone's leadership goes only to a voter that holds the state",
+            guarantee: "the cluster's leadership goes only to a voter that holds the state",
             what: format!("{to} is announced as the next leader, but cannot lead in {current:?}"),
         }));
     }

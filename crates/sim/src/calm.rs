@@ -391,7 +391,7 @@ impl World {
 fn not_live(what: String) -> Result<(), Violation> {
     Err(Violation {
         checker: "progress",
-        guarantee: "7: if a commit quorum can be reached, the backbone leads, and the service goes on",
+        guarantee: "7: if a commit quorum can be reached, the cluster leads, and the service goes on",
         what,
     })
 }

@@ -1,7 +1,7 @@
 //! The servers of the small worlds (docs/internals/simulation.md#the-small-worlds).
 //!
 //! These are the main world's servers, with their disks, network, faults and checkers of the
-//! backbone, but without its nodes and callers. A small world brings its own.
+//! cluster, but without its nodes and callers. A small world brings its own.
 
 mod calls;
 mod faults;

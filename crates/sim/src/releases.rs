@@ -55,7 +55,7 @@ impl Setup {
         }
         let founders = self.replicas - self.spares;
         if founders >= 3 && random.u8(..3) == 0 {
-            // The cluster is bootstrapped without one founder, which may be the only older one.
+            // One founder misses the bootstrap. It may be the only one with the older release.
             let server = random.usize(..founders);
             if random.bool() {
                 self.older = [server].into();

@@ -17,7 +17,7 @@ use crate::stats::Stats;
 use crate::trace::Trace;
 use crate::world::World;
 
-mod backbone;
+mod consensus;
 mod partitions;
 mod silence;
 mod storage;
@@ -41,15 +41,15 @@ pub struct Scenario {
 
 /// All scenarios.
 pub const ALL: [Scenario; 37] = [
-    backbone::UNACKNOWLEDGED_SUFFIX,
-    backbone::FIRST_ROUNDS,
-    backbone::QUIET_NETWORK,
-    backbone::DISTANT_SERVERS,
-    backbone::FORGED_VOTES,
-    backbone::STALE_EXPIRY,
-    backbone::KEEP_ALIVE_AROUND_EXPIRY,
-    backbone::DEPOSED_LEADER_WAKES,
-    backbone::LARGE_ENTRIES_OVERTAKEN,
+    consensus::UNACKNOWLEDGED_SUFFIX,
+    consensus::FIRST_ROUNDS,
+    consensus::QUIET_NETWORK,
+    consensus::DISTANT_SERVERS,
+    consensus::FORGED_VOTES,
+    consensus::STALE_EXPIRY,
+    consensus::KEEP_ALIVE_AROUND_EXPIRY,
+    consensus::DEPOSED_LEADER_WAKES,
+    consensus::LARGE_ENTRIES_OVERTAKEN,
     silence::LEADER_CHANGES,
     silence::LEADERS_LOST,
     silence::MARKED_IN_SNAPSHOT,

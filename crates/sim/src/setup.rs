@@ -37,7 +37,7 @@ pub struct Habits {
 pub enum Clocks {
     /// The rates of any two clocks differ by no more than the configured bound.
     WithinBound,
-    /// Clocks exceed it, jump, and stop. Only guarantee 4 and those of the backbone hold.
+    /// Clocks exceed it, jump, and stop. Only guarantee 4 and those of the cluster hold.
     BeyondBound,
 }
 
@@ -60,7 +60,7 @@ pub struct Setup {
     pub groups: usize,
     /// How many more groups are created with one spec, and handled by nodes in batches.
     pub equal_groups: usize,
-    /// The backbone's timeouts.
+    /// The cluster's timeouts.
     pub timing: Timing,
     /// The range in which timeouts may adapt.
     pub timing_bounds: TimingBounds,

@@ -23,7 +23,7 @@ pub struct Stats {
     pub entries: u64,
     /// Tenures granted.
     pub tenures: u64,
-    /// Backbone leaders elected.
+    /// Cluster leaders elected.
     pub leaders: u64,
     /// Elections without faults, by the number of terms in which a server stood.
     pub elections: BTreeMap<usize, u64>,

@@ -95,7 +95,7 @@ impl Summary {
         line(
             "entries",
             format!(
-                "{} committed, {} backbone leaders",
+                "{} committed, {} cluster leaders",
                 stats.entries, stats.leaders
             ),
         );

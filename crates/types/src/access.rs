@@ -60,7 +60,7 @@ pub enum Action {
     RevokeSession,
     /// Approving changes that others ask for.
     Approve,
-    /// Making another server the leader of the backbone.
+    /// Making another server the leader of the cluster.
     TransferLeader,
     /// Adding and changing servers.
     ChangeMembers,

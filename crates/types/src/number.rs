@@ -115,7 +115,7 @@ number! {
     DirectiveSeq(u64), "d"
 }
 number! {
-    /// Version of the backbone's membership; the initial one is 1.
+    /// Version of the cluster's membership; the initial one is 1.
     ConfigEpoch(u64), "c"
 }
 number! {
@@ -123,7 +123,7 @@ number! {
     ClusterEpoch(u64), "e"
 }
 number! {
-    /// One server of the backbone, 1 or more.
+    /// One server of the cluster, 1 or more.
     ReplicaId(u64), "s"
 }
 number! {
@@ -144,7 +144,7 @@ number! {
     FeatureLevel(u32), "v"
 }
 number! {
-    /// Version of the contract between a service's node and the backbone.
+    /// Version of the contract between a service's node and the cluster.
     ContractVersion(u32), "k"
 }
 

@@ -73,7 +73,7 @@ macro_rules! native_calls {
             /// Shows a database's replicas in this server's console.
             ReportLag [Role(Contend), Other]
             fn report_lag(ReportLag) -> Done;
-            /// Makes another server the leader of the backbone.
+            /// Makes another server the leader of the cluster.
             TransferLeader [Role(TransferLeader), Other]
             fn transfer_leader(TransferLeader) -> ();
             /// Changes the membership.

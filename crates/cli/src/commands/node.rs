@@ -272,7 +272,7 @@ async fn prefixes_to_watch(client: &Client, node: &NodeName) -> anyhow::Result<V
     let mut prefixes = match client.list_node_prefixes(node).await {
         Ok(found) => found.prefixes,
         Err(error) if *error.kind() == ErrorKind::Denied => return Err(error.into()),
-        // Any other problem shows in the watch too.
+        // Watch all groups. If the error persists, the watch fails with it.
         Err(_) => vec![String::new()],
     };
     prefixes.sort();

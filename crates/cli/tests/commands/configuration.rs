@@ -144,7 +144,7 @@ fn on_sigterm_a_leader_hands_over_and_ends_with_code_0() {
     assert_eq!(leaving.wait(), 0);
     let log = std::fs::read_to_string(cluster.log_path(leader)).unwrap();
     assert!(
-        log.contains("handing the backbone's leadership over"),
+        log.contains("handing the cluster's leadership over"),
         "{log}"
     );
     assert!(

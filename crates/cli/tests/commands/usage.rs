@@ -130,7 +130,7 @@ fn status_names_every_server_and_the_one_that_is_down() {
 }
 
 #[test]
-fn the_backbones_leadership_is_handed_over_by_order() {
+fn the_clusters_leadership_is_handed_over_by_order() {
     let cluster = Cluster::start();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let leader = runtime.block_on(cluster.leader());

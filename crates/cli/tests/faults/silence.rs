@@ -1,4 +1,4 @@
-//! Sessions of dead nodes end in time, even if the backbone changes its leader every two seconds,
+//! Sessions of dead nodes end in time, even if the cluster changes its leader every two seconds,
 //! which is less than their TTL.
 
 use std::collections::{BTreeMap, BTreeSet};

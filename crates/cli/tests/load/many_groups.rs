@@ -1,4 +1,4 @@
-//! Sessions that contend in very many groups: the backbone keeps its leader, sessions survive, and
+//! Sessions that contend in very many groups: the cluster keeps its leader, sessions survive, and
 //! a dead node is replaced everywhere.
 
 use std::sync::Arc;

@@ -318,13 +318,13 @@ impl Client {
         futures_util::future::join_all((0..self.server_count()).map(ask)).await
     }
 
-    /// Hands the backbone's leadership to another server. Not deduplicated: it is repeated while
+    /// Hands the cluster's leadership to another server. Not deduplicated: it is repeated while
     /// its outcome is unknown, which has no effect if `to` is named and leads by then.
     ///
     /// # Errors
     /// `Invalid`: that server cannot lead. `Unknown`: it may have begun.
     pub async fn transfer_leader(&self, to: Option<ReplicaId>) -> Result<(), Error> {
-        let what = "transfer the backbone's leadership";
+        let what = "transfer the cluster's leadership";
         let request = |_| TransferLeader { to };
         self.change(what, ApiClient::transfer_leader, request).await
     }

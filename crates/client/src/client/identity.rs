@@ -76,8 +76,8 @@ impl Client {
         api.expecting(&self.cluster, at % self.server_count())
     }
 
-    /// Asks a server until the identity is known. A session's stream may have begun at a server that
-    /// did not know it yet.
+    /// Asks a server until the identity is known. A session's stream may have begun at a server
+    /// that did not know it yet.
     pub(crate) async fn learn_identity(self, mut at: usize) {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(30));
         loop {

@@ -6,7 +6,7 @@ use quorate_wire::api::{Cause, Predecessor, TenureId};
 /// Why a tenure, or this session's part in it, is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LostCause {
-    /// The backbone ended it.
+    /// The cluster ended it.
     Ended(Cause),
     /// It ended while this side was cut off: the full list of tenures no longer has it.
     Superseded,

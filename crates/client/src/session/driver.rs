@@ -403,7 +403,7 @@ impl Driver {
                 tracing::warn!(
                     ?ttl,
                     ?safe,
-                    "this session's ttl is short: electing a backbone leader may interrupt its tenures"
+                    "this session's ttl is short: electing a cluster leader may interrupt its tenures"
                 );
             }
             // A caller that stopped waiting has dropped its handle too, which ends this task.

@@ -46,7 +46,7 @@ pub(crate) fn is_abrupt(spec: &GroupSpec) -> bool {
 pub enum AskedChange {
     /// A command.
     Command(Box<Command>),
-    /// A change of the backbone's members.
+    /// A change of the cluster's members.
     Members {
         /// What kind of change.
         action: Action,

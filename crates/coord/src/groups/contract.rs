@@ -18,7 +18,7 @@ pub enum Initiator {
     Contender,
     /// An operator, or another caller that may order it.
     Operator,
-    /// The backbone's leader, by a term-stamped command.
+    /// The cluster's leader, by a term-stamped command.
     Leader,
     /// A deadline on cluster time.
     ClusterTime,

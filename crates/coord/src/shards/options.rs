@@ -1,8 +1,8 @@
 //! The options of sets: their command, and the labels that stand for them.
 //!
-//! Level 4 keeps the options as labels in the specs of a set and its shards. From level 5 on, stored
-//! specs have none, but those in commands may: a program of the previous release wrote them, or they
-//! were proposed before the rise.
+//! Level 4 keeps the options as labels in the specs of a set and its shards. From level 5 on,
+//! stored specs have none, but those in commands may: a program of the previous release wrote them,
+//! or they were proposed before the rise.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

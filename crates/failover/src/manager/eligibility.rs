@@ -60,7 +60,7 @@ pub(super) enum Obstacle {
     ForeignData,
     /// An operator has chosen another node's data.
     PassedOver,
-    /// The same, and it is parked and bound by no promise.
+    /// Like `PassedOver`, and it is parked and bound by no promise.
     StandsAside,
 
     /// Its node is not a member.
@@ -69,7 +69,7 @@ pub(super) enum Obstacle {
     NoVote,
     /// No known history explains its data.
     NoPosition,
-    /// The same at its last observation, or it loads a full sync.
+    /// Its last observation gave no position, or it is loading a full sync.
     NoData,
     /// It has writes that the primary lacks, and that are not saved.
     UnsavedTail,

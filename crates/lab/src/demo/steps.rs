@@ -47,7 +47,7 @@ async fn servers(stage: &mut Stage, reporter: &mut Reporter) -> anyhow::Result<(
         "servers elect a leader",
         Duration::ZERO,
         clock::now().since(begin),
-        &format!("{leader} leads the backbone"),
+        &format!("{leader} leads the cluster"),
     );
     Ok(())
 }
@@ -134,10 +134,10 @@ async fn kill_node(stage: &mut Stage, reporter: &mut Reporter) -> anyhow::Result
 async fn kill_leader(stage: &mut Stage, reporter: &mut Reporter) -> anyhow::Result<()> {
     let status = stage.client.status().await?;
     let Some(leader) = status.leader else {
-        bail!("the backbone has no leader")
+        bail!("the cluster has no leader")
     };
     reporter.begin(&format!(
-        "s{leader}, which leads the backbone, is killed with -9"
+        "s{leader}, which leads the cluster, is killed with -9"
     ));
     let before = stage.tenures();
     let mut survivors = Vec::new();
@@ -182,7 +182,7 @@ async fn kill_leader(stage: &mut Stage, reporter: &mut Reporter) -> anyhow::Resu
         before.len()
     );
     reporter.done(
-        "backbone leader killed",
+        "cluster leader killed",
         noticed.since(fault),
         elected.since(noticed),
         &remark,

@@ -20,7 +20,7 @@ import { serverCard } from "./servers.js";
  */
 
 /** @param {Overview} it @returns {Tile[]} */
-function backboneTiles(it) {
+function serverTiles(it) {
   const up = it.servers.filter((server) => server.is_up).length;
   const hasQuorum = it.quorum.can_commit && !it.meta.is_stale;
   return [
@@ -127,7 +127,7 @@ function draw({ title, value, note, tone, href }) {
 
 /** @param {Overview} answer */
 export function overview(answer) {
-  const tiles = [...backboneTiles(answer), ...workTiles(answer)];
+  const tiles = [...serverTiles(answer), ...workTiles(answer)];
   return [
     verdict(answer, tiles),
     h("div.tiles.three", {}, tiles.map(draw)),

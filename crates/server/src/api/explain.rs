@@ -441,7 +441,7 @@ pub(super) fn contract(state: &coord::State) -> api::Contract {
         coord::Initiator::Holder => "holder",
         coord::Initiator::Contender => "contender",
         coord::Initiator::Operator => "operator",
-        coord::Initiator::Leader => "leader of the backbone",
+        coord::Initiator::Leader => "leader of the cluster",
         coord::Initiator::ClusterTime => "cluster time",
         coord::Initiator::Peers => "quorum of contenders",
     };

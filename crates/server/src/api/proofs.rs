@@ -132,7 +132,7 @@ impl NativeApi {
             }
             Response::Refused(refused) => Err(refusal::of(refused)),
             _ => {
-                let message = "the backbone's leader did not answer in time";
+                let message = "the cluster's leader did not answer in time";
                 Err(ApiError::new(ApiErrorKind::NoLeader, message))
             }
         }

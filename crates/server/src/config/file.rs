@@ -50,7 +50,7 @@ pub struct ConfigFile {
     pub peer_tls: TlsFile,
     /// Allows plaintext on addresses that other machines can reach. Default: false.
     pub insecure: Option<bool>,
-    /// The backbone's timing.
+    /// The cluster's timing.
     pub timing: TimingFile,
     /// When snapshots are saved and the log is trimmed.
     pub snapshot: SnapshotFile,
@@ -96,7 +96,7 @@ pub struct TlsFile {
     pub ca: Option<PathBuf>,
 }
 
-/// Bounds of the backbone's timing, in milliseconds.
+/// Bounds of the cluster's timing, in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TimingFile {

@@ -357,7 +357,7 @@ struct OutputSink {
 
 impl OutputSink {
     /// Sends the messages that waited for writes that are now durable. Such messages are sent
-    /// nowhere else (docs/internals/backbone.md#raft-driven-from-outside).
+    /// nowhere else (docs/internals/consensus.md#raft-driven-from-outside).
     fn release_held(&mut self, through: WriteSeq) {
         while self
             .held
@@ -546,14 +546,14 @@ impl OutputSink {
         }
         match leader {
             Some(leader) if leader == self.own => {
-                tracing::info!(term = term.0, "leading the backbone");
+                tracing::info!(term = term.0, "leading the cluster");
             }
             Some(leader) => tracing::info!(
                 term = term.0,
                 leader = leader.0,
-                "following the backbone's leader"
+                "following the cluster's leader"
             ),
-            None => tracing::warn!(term = term.0, "no leader of the backbone is known"),
+            None => tracing::warn!(term = term.0, "no leader of the cluster is known"),
         }
         if leader.is_some() {
             metrics.leader_changes.increment(1);

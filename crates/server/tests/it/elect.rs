@@ -186,7 +186,7 @@ async fn health_metrics_and_leaders_are_served_beside_the_api() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leadership_of_the_backbone_moves_on_order() {
+async fn the_leadership_of_the_cluster_moves_on_order() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let to = (leader + 1) % 3;

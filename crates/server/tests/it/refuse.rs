@@ -53,7 +53,7 @@ async fn garbage_on_both_ports_is_closed_counted_and_harmless() {
     assert_eq!(
         server.role_view().term,
         term,
-        "garbage disturbed the backbone"
+        "garbage disturbed the cluster"
     );
     create_names(&cluster.client(leader).await, &names("fine", 1)).await;
 }

@@ -18,7 +18,7 @@ const SUITES: &[(&str, Suite)] = &[
     ("recovery", model::recovery::run),
 ];
 
-/// Explores all states of small models: of the state machine (coord), of the backbone's elections
+/// Explores all states of small models: of the state machine (coord), of the cluster's elections
 /// (consensus), of the rules of replica sets (sets), and of managed databases (links, recovery).
 ///
 /// Exits with 1 if an invariant is violated, and prints the shortest trace that leads to it.

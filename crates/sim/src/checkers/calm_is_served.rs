@@ -80,7 +80,7 @@ impl Served {
 fn violated(what: String) -> Verdict {
     Err(Violation {
         checker: "calm_is_served",
-        guarantee: "7: if a commit quorum can be reached, the backbone leads, and the service goes on",
+        guarantee: "7: if a commit quorum can be reached, the cluster leads, and the service goes on",
         what,
     })
 }

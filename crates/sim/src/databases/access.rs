@@ -34,8 +34,8 @@ impl World {
         }
     }
 
-    /// Ends a run, once no other fault can stop the primary. A new password must not stop it, a lost
-    /// user or role must, and the set must come back with the access.
+    /// Ends a run, once no other fault can stop the primary. A new password must not stop it, a
+    /// lost user or role must, and the set must come back with the access.
     pub(super) fn check_denials(&mut self) -> Verdict {
         self.run_while(6 * TTL_MS, |_| true)?;
         if !self.is_whole() || !self.has_all_votes() {

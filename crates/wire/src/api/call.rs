@@ -268,7 +268,7 @@ pub struct RevokeSession {
     pub session: SessionId,
 }
 
-/// Makes another server the leader of the backbone.
+/// Makes another server the leader of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransferLeader {
     /// The new leader; `None` for the best voter that has caught up.

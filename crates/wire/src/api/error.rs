@@ -38,7 +38,7 @@ pub enum ApiErrorKind {
     SessionRevoked,
     /// The request counter is wrong, which is a bug of the client.
     RequestOutOfOrder,
-    /// The server cannot become leader of the backbone.
+    /// The server cannot become leader of the cluster.
     BadTransfer,
     /// The membership cannot be changed in this way.
     MembershipRefused,

@@ -121,7 +121,7 @@ pub struct ContenderView {
     pub spec: ContenderSpec,
 }
 
-/// A node as the backbone sees it.
+/// A node as the cluster sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeView {
     /// The spec that it sent.

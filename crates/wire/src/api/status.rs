@@ -136,7 +136,7 @@ pub struct RoundTrip {
     pub age_ms: u64,
 }
 
-/// A member of the backbone.
+/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ServerMember {
     /// Its id.

@@ -96,7 +96,7 @@ pub enum NodeDown {
         session: SessionKey,
         /// Its TTL in milliseconds.
         ttl_ms: u64,
-        /// The smallest TTL with which sessions are expected to survive a change of the backbone's
+        /// The smallest TTL with which sessions are expected to survive a change of the cluster's
         /// leader.
         ttl_ms_min_safe: u64,
         /// The contract version in use.

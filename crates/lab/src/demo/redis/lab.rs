@@ -88,13 +88,13 @@ pub(super) struct Lab {
     /// Reserved, so that nothing takes the port of a stopped Redis.
     _ports: Vec<quorate_kit::Port>,
     /// The servers, and the endpoints at which agents reach them.
-    backbone: Option<(Cluster, String)>,
+    quorate: Option<(Cluster, String)>,
     client: Option<Client>,
 }
 
 impl Lab {
     pub(super) fn cluster(&self) -> Option<&Cluster> {
-        self.backbone.as_ref().map(|it| &it.0)
+        self.quorate.as_ref().map(|it| &it.0)
     }
 
     pub(super) async fn start(
@@ -114,7 +114,7 @@ impl Lab {
             directory: directory.into(),
             redis: programs.redis.clone(),
             children: BTreeMap::new(),
-            backbone: None,
+            quorate: None,
             client: None,
         };
         for (at, ports) in ports.chunks(2).enumerate() {
@@ -132,7 +132,7 @@ impl Lab {
             lab.run(at, Part::Redis)?;
         }
         match manager {
-            Manager::Quorate => lab.start_backbone().await?,
+            Manager::Quorate => lab.start_servers().await?,
             // Sentinel looks for replicas at its start, and then only every ten seconds.
             _ => drop(lab.until("replication", Self::primary_in_sync).await?),
         }
@@ -141,7 +141,7 @@ impl Lab {
         Ok(lab)
     }
 
-    async fn start_backbone(&mut self) -> anyhow::Result<()> {
+    async fn start_servers(&mut self) -> anyhow::Result<()> {
         let (cluster, mut endpoints) = (Cluster::start(&self.directory)?, Vec::new());
         for endpoint in cluster.endpoints() {
             let port = endpoint.rsplit(':').next().unwrap_or_default().parse()?;
@@ -151,7 +151,7 @@ impl Lab {
             ));
         }
         let client = Client::connect(cluster.endpoints(), ClientOptions::default()).await?;
-        self.backbone = Some((cluster, endpoints.join(",")));
+        self.quorate = Some((cluster, endpoints.join(",")));
         let spec = crate::sets::new_spec(&NodeName::new(&node_of("n0", SET))?, NODES as u32, 1)?;
         client.create_shards(&GroupName::new(SET)?, 1, spec).await?;
         self.client = Some(client);
@@ -222,7 +222,7 @@ impl Lab {
             true => std::path::absolute(&self.redis)?,
             false => self.redis.clone(),
         };
-        match (part, &self.backbone) {
+        match (part, &self.quorate) {
             (Part::Redis, _) => {
                 // A full sync leaves this file.
                 drop(fs::remove_file(home.join("dump.rdb")));
@@ -284,7 +284,7 @@ impl Lab {
 
     /// Kills one of Quorate's servers, or a Sentinel.
     pub(super) fn kill_server(&mut self, at: usize) {
-        match &mut self.backbone {
+        match &mut self.quorate {
             Some((cluster, _)) => cluster.kill(ReplicaId(at as u64 + 1)),
             None => self.kill(at, Part::Manager),
         }
@@ -306,7 +306,7 @@ impl Lab {
     /// Ends all faults.
     pub(super) fn repair(&mut self) -> anyhow::Result<()> {
         self.network.heal();
-        if let Some((cluster, _)) = &mut self.backbone {
+        if let Some((cluster, _)) = &mut self.quorate {
             (1..=SERVERS).map(ReplicaId).try_for_each(|id| {
                 if cluster.is_running(id) {
                     Ok(())
