@@ -235,9 +235,7 @@ impl Etcd {
         );
         match self.replica.calls.call(&caller.context, proposal).await {
             Answer::Applied { outcome, index } => Ok((outcome, index)),
-            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
-            Answer::Unknown => Err(errors::timed_out()),
-            other => unreachable!("a proposal was answered with {other:?}"),
+            other => Err(errors::of_failure("a proposal", other)),
         }
     }
 
@@ -327,9 +325,7 @@ impl Etcd {
     pub(crate) async fn read_index(&self, context: &CallContext) -> Result<LogIndex, Status> {
         match self.replica.calls.call(context, Call::Read).await {
             Answer::ReadAt { index } => Ok(index),
-            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
-            Answer::Unknown => Err(errors::timed_out()),
-            other => unreachable!("a read was answered with {other:?}"),
+            other => Err(errors::of_failure("a read", other)),
         }
     }
 

@@ -1,15 +1,12 @@
 //! Post-processing of answers. Large ones are built and encoded on blocking threads, so that they
 //! delay no other call; gRPC's own errors get the texts that clients of etcd know.
 
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Response};
-use bytes::Bytes;
-use hyper::body::{Body as HttpBody, Frame};
+use futures_util::stream;
+use http_body_util::{BodyExt, StreamBody};
 use quorate_replica::admission::{Class, Use};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -104,44 +101,26 @@ pub(super) fn finish(mut response: Response<Body>) -> Response<Body> {
     }
 }
 
-type FrameResult = Result<Frame<Bytes>, axum::Error>;
-
 /// Moves the encoding of a body to a blocking thread.
 fn encode_aside(mut body: Body, place: Large) -> Body {
-    let (sender, frames) = mpsc::channel(4);
-    let unsent = Some(Arc::clone(&place.unsent));
+    let (sender, mut frames) = mpsc::channel(4);
+    let mut unsent = Some(Arc::clone(&place.unsent));
     let handle = tokio::runtime::Handle::current();
     tasks::spawn_blocking(move || {
         handle.block_on(async move {
             let _place = place;
-            while let Some(frame) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
+            while let Some(frame) = body.frame().await {
                 if sender.send(frame).await.is_err() {
                     return; // the client has gone
                 }
             }
         });
     });
-    Body::new(Aside { frames, unsent })
-}
-
-/// A body whose frames come from another thread.
-struct Aside {
-    frames: mpsc::Receiver<FrameResult>,
-    unsent: Option<Arc<Counted>>,
-}
-
-impl HttpBody for Aside {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let polled = self.frames.poll_recv(cx);
-        self.unsent.take_if(|_| polled.is_ready());
+    Body::new(StreamBody::new(stream::poll_fn(move |cx| {
+        let polled = frames.poll_recv(cx);
+        unsent.take_if(|_| polled.is_ready());
         polled
-    }
+    })))
 }
 
 /// How tonic's error for a message over the limit begins.

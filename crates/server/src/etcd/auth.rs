@@ -16,7 +16,6 @@ use tonic::{Request, Response, Status};
 
 use super::{Caller, Etcd, check_size, convert, errors};
 use crate::context::CallContext;
-use crate::publish::Version;
 
 /// Bytes of the key that tokens are signed with.
 const TOKEN_KEY_BYTES: usize = 32;
@@ -99,17 +98,16 @@ impl Etcd {
         })
     }
 
-    /// Checks a right, and returns an up-to-date version with the answer's header.
+    /// Checks a right in an up-to-date version, and returns the answer's header.
     async fn consult<T>(
         &self,
         request: &Request<T>,
         question: impl FnOnce(&AuthStore, Option<&KvCaller>) -> Result<(), AuthError>,
-    ) -> Result<(Arc<Version>, Option<pb::ResponseHeader>), Status> {
+    ) -> Result<Option<pb::ResponseHeader>, Status> {
         let caller = self.caller(request)?;
         let version = self.read(&caller, false).await?;
         caller.check(version.state.auth(), question)?;
-        let header = self.header(version.state.kv().revision());
-        Ok((version, Some(header)))
+        Ok(Some(self.header(version.state.kv().revision())))
     }
 
     /// Answers with names of users or roles. They may fill much of the memory, so their size is
@@ -216,7 +214,7 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
         let name = &request.get_ref().name;
         let question = |auth: &AuthStore, user: Option<&KvCaller>| auth.check_user(user, name);
-        let header = self.consult(&request, question).await?.1;
+        let header = self.consult(&request, question).await?;
         let name = name.clone();
         self.list_names(
             &request,
@@ -233,7 +231,7 @@ impl Auth for Etcd {
         &self,
         request: Request<pb::AuthUserListRequest>,
     ) -> Result<Response<pb::AuthUserListResponse>, Status> {
-        let header = self.consult(&request, AuthStore::check_admin).await?.1;
+        let header = self.consult(&request, AuthStore::check_admin).await?;
         self.list_names(
             &request,
             |auth| Ok(auth.users().map(|(name, _)| name).collect()),
@@ -322,7 +320,7 @@ impl Auth for Etcd {
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let name = &request.get_ref().role;
         let question = |auth: &AuthStore, user: Option<&KvCaller>| auth.check_role(user, name);
-        let header = self.consult(&request, question).await?.1;
+        let header = self.consult(&request, question).await?;
         let (name, publisher) = (name.clone(), Arc::clone(&self.replica.publisher));
         self.aside(&self.caller(&request)?, move || {
             let version = publisher.version();
@@ -344,7 +342,7 @@ impl Auth for Etcd {
         &self,
         request: Request<pb::AuthRoleListRequest>,
     ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
-        let header = self.consult(&request, AuthStore::check_admin).await?.1;
+        let header = self.consult(&request, AuthStore::check_admin).await?;
         self.list_names(
             &request,
             |auth| Ok(auth.roles().map(|(name, _)| name).collect()),

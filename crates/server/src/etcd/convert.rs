@@ -184,32 +184,23 @@ fn compare(request: &pb::Compare) -> Option<Compare> {
         Err(_) => return None,
     };
     // A value for another target than the one named is ignored.
-    let given = &request.target_union;
-    let target = match Target::try_from(request.target) {
-        Ok(Target::Version) => CompareTarget::Version(match given {
-            Some(TargetUnion::Version(version)) => *version,
-            _ => 0,
-        }),
-        Ok(Target::Create) => CompareTarget::Create(match given {
-            Some(TargetUnion::CreateRevision(revision)) => *revision,
-            _ => 0,
-        }),
-        Ok(Target::Mod) => CompareTarget::Mod(match given {
-            Some(TargetUnion::ModRevision(revision)) => *revision,
-            _ => 0,
-        }),
-        Ok(Target::Value) => CompareTarget::Value(match given {
-            Some(TargetUnion::Value(value)) => Blob::from(&value[..]),
-            _ => Blob::default(),
-        }),
-        Ok(Target::Lease) => CompareTarget::Lease(match given {
-            Some(TargetUnion::Lease(lease)) => *lease,
-            _ => 0,
-        }),
+    let target = match (Target::try_from(request.target), &request.target_union) {
+        (Ok(Target::Version), Some(TargetUnion::Version(it))) => CompareTarget::Version(*it),
+        (Ok(Target::Version), _) => CompareTarget::Version(0),
+        (Ok(Target::Create), Some(TargetUnion::CreateRevision(it))) => CompareTarget::Create(*it),
+        (Ok(Target::Create), _) => CompareTarget::Create(0),
+        (Ok(Target::Mod), Some(TargetUnion::ModRevision(it))) => CompareTarget::Mod(*it),
+        (Ok(Target::Mod), _) => CompareTarget::Mod(0),
+        (Ok(Target::Value), Some(TargetUnion::Value(it))) => {
+            CompareTarget::Value(Blob::from(&it[..]))
+        }
+        (Ok(Target::Value), _) => CompareTarget::Value(Blob::default()),
+        (Ok(Target::Lease), Some(TargetUnion::Lease(it))) => CompareTarget::Lease(*it),
+        (Ok(Target::Lease), _) => CompareTarget::Lease(0),
         // An unknown target equals anything, so the condition must fail: a version is never
         // negative.
-        Err(_) if result == CompareResult::Equal => return None,
-        Err(_) => {
+        (Err(_), _) if result == CompareResult::Equal => return None,
+        (Err(_), _) => {
             return Some(Compare {
                 result: CompareResult::Less,
                 target: CompareTarget::Version(-1),

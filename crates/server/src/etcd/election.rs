@@ -114,12 +114,8 @@ impl Election for Etcd {
         };
         self.range_as(&request, &range).await?;
         let observer = Observer::new(self.clone(), &self.caller(&request)?, prefix).await?;
-        let stream = futures_util::stream::unfold(Some(observer), |observer| async {
-            let mut observer = observer?;
-            match observer.next().await {
-                Ok(response) => Some((Ok(response), Some(observer))),
-                Err(status) => Some((Err(status), None)),
-            }
+        let stream = futures_util::stream::try_unfold(observer, |mut observer| async move {
+            Ok::<_, Status>(Some((observer.next().await?, observer)))
         });
         Ok(Response::new(Box::pin(stream)))
     }

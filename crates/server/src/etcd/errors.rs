@@ -11,7 +11,7 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use quorate_coord::Rejection;
 use quorate_coord::kv::{AuthError, KvError};
-use quorate_replica::Refusal;
+use quorate_replica::{Refusal, Response};
 use quorate_wire::api::ApiError;
 use tonic::{Code, Status};
 
@@ -80,6 +80,15 @@ pub(crate) fn of_refusal(refusal: Refusal) -> Status {
         Refusal::FeatureLevel { .. } => Status::failed_precondition(format!("quorate: {refusal}")),
         // Whether the session ends is known only once that was applied.
         Refusal::SessionEnding => timed_out(),
+    }
+}
+
+/// The error of a `call` that the replica has refused or left unanswered. Panics on other answers.
+pub(crate) fn of_failure(call: &str, answer: Response) -> Status {
+    match answer {
+        Response::Refused(refusal) => of_refusal(refusal),
+        Response::Unknown => timed_out(),
+        other => unreachable!("{call} was answered with {other:?}"),
     }
 }
 

@@ -10,7 +10,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::uri::PathAndQuery;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{Extensions, HeaderMap, StatusCode, header};
 use axum::response::Response;
 use axum::routing::post;
 use bytes::Bytes;
@@ -106,47 +106,26 @@ type Client = tonic::client::Grpc<Router>;
 async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response {
     let (mut parts, body) = request.into_parts();
     let values = Values::new(body, parts.extensions.remove::<Arc<Lane>>().map(Paced::new));
-    let wrap = Wrap {
-        metadata: metadata(&parts.headers),
-        policy: method.policy,
-        context: CallContext::of(&parts.extensions).clone(),
-        principal: parts.extensions.remove(),
-        meter: parts.extensions.remove(),
-    };
+    // What the call takes along beside its messages.
+    let mut extensions = Extensions::new();
+    extensions.insert(method.policy);
+    extensions.insert(CallContext::of(&parts.extensions).clone());
+    if let Some(principal) = parts.extensions.remove::<Principal>() {
+        extensions.insert(principal);
+    }
+    if let Some(meter) = parts.extensions.remove::<Arc<Meter>>() {
+        extensions.insert(meter);
+    }
+    let head = tonic::Request::from_parts(metadata(&parts.headers), extensions, ());
     // Calls inside the process need only the limits that the service sets.
     let mut client = Client::new(grpc).max_decoding_message_size(usize::MAX);
     let Ok(()) = client.ready().await;
     let answered = if method.takes_stream {
-        exchange(client, &method, wrap, values, parts.method == "POST").await
+        exchange(client, &method, head, values, parts.method == "POST").await
     } else {
-        ask(client, &method, wrap, values).await
+        ask(client, &method, head, values).await
     };
     answered.unwrap_or_else(|refused| refused)
-}
-
-/// What a call takes along beside its messages.
-struct Wrap {
-    metadata: MetadataMap,
-    policy: &'static Policy,
-    context: CallContext,
-    principal: Option<Principal>,
-    meter: Option<Arc<Meter>>,
-}
-
-impl Wrap {
-    fn request<T>(self, message: T) -> tonic::Request<T> {
-        let mut request = tonic::Request::new(message);
-        *request.metadata_mut() = self.metadata;
-        request.extensions_mut().insert(self.policy);
-        request.extensions_mut().insert(self.context);
-        if let Some(principal) = self.principal {
-            request.extensions_mut().insert(principal);
-        }
-        if let Some(meter) = self.meter {
-            request.extensions_mut().insert(meter);
-        }
-        request
-    }
 }
 
 /// The headers to pass on: the token, `traceparent`, and those marked with `Grpc-Metadata-`.
@@ -176,13 +155,13 @@ fn metadata(headers: &HeaderMap) -> MetadataMap {
 async fn ask(
     mut client: Client,
     method: &Arc<Method>,
-    wrap: Wrap,
+    head: tonic::Request<()>,
     values: Values,
 ) -> Result<Response, Response> {
     let message = values.only(|json| encode(method, json)).await;
     let message = message.and_then(|it| it.unwrap_or_else(|| encode(method, b"{}")));
     let message = message.map_err(|it| error(&Status::invalid_argument(it.into_message())))?;
-    let request = wrap.request(message);
+    let request = head.map(|()| message);
     if method.gives_stream {
         let answered = client
             .server_streaming(request, method.path.clone(), Erased)
@@ -204,7 +183,7 @@ async fn ask(
 async fn exchange(
     mut client: Client,
     method: &Arc<Method>,
-    wrap: Wrap,
+    head: tonic::Request<()>,
     mut values: Values,
     is_post: bool,
 ) -> Result<Response, Response> {
@@ -223,7 +202,7 @@ async fn exchange(
     let (end, ended) = oneshot::channel();
     let feeding = {
         let method = Arc::clone(method);
-        tasks::spawn(wrap.context.charge(async move {
+        tasks::spawn(CallContext::of(head.extensions()).charge(async move {
             let last_line = match feed(&method, &mut values, &sender).await {
                 Ok(()) => return,
                 Err(Trouble::Exceeds(limit)) => Some(stream_error_line(&exceeded(limit))),
@@ -242,7 +221,7 @@ async fn exchange(
     };
     // Dropped with the answer: then the service's input ends, and the body is no longer read.
     let guard = (AbortOnDropHandle::new(feeding), kept);
-    let request = wrap.request(ReceiverStream::new(receiver));
+    let request = head.map(|()| ReceiverStream::new(receiver));
     let answered = client.streaming(request, method.path.clone(), Erased).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
     let lines = results(stream, Arc::clone(method), guard);

@@ -160,9 +160,7 @@ impl Etcd {
                     }
                 }
                 Answer::Refused(Refusal::SessionEnding) => tokio::time::sleep(ENDING_STEP).await,
-                Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
-                Answer::Unknown => return Err(errors::timed_out()),
-                other => unreachable!("a keep-alive was answered with {other:?}"),
+                other => return Err(errors::of_failure("a keep-alive", other)),
             }
         }
         Err(errors::timed_out())
@@ -172,9 +170,7 @@ impl Etcd {
     async fn remaining_ms(&self, session: SessionKey) -> Result<Option<u64>, Status> {
         match self.replica.calls.ask(Call::SessionAge { session }).await {
             Answer::SessionAge { remaining_ms, .. } => Ok(remaining_ms),
-            Answer::Refused(refusal) => Err(errors::of_refusal(refusal)),
-            Answer::Unknown => Err(errors::timed_out()),
-            other => unreachable!("a question was answered with {other:?}"),
+            other => Err(errors::of_failure("a question", other)),
         }
     }
 }

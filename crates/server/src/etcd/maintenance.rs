@@ -254,9 +254,7 @@ impl Maintenance for Etcd {
             .await
         {
             Answer::Transferring => {}
-            Answer::Refused(refusal) => return Err(errors::of_refusal(refusal)),
-            Answer::Unknown => return Err(errors::timed_out()),
-            other => unreachable!("a transfer was answered with {other:?}"),
+            other => return Err(errors::of_failure("a transfer", other)),
         }
         let mut role = self.replica.role.clone();
         let moved = role.wait_for(|now| now.leader == Some(to));

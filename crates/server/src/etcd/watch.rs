@@ -59,14 +59,9 @@ impl Etcd {
             parts: VecDeque::new(),
             hearing: AbortOnDropHandle::new(tokio::spawn(hearing)),
         };
-        let answers = stream::unfold(Some(telling), |telling| async {
-            let mut telling = telling?;
-            match telling.next().await {
-                Ok(answer) => Some((Ok(answer), Some(telling))),
-                Err(status) => Some((Err(status), None)),
-            }
-        });
-        Box::pin(answers)
+        Box::pin(stream::try_unfold(telling, |mut telling| async move {
+            Ok::<_, Status>(Some((telling.next().await?, telling)))
+        }))
     }
 }
 

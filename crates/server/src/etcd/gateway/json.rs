@@ -102,16 +102,10 @@ fn write_value(value: &Value, kind: &Kind, to: &mut String) {
             base64::encode(value, to);
             to.push('"');
         }
-        Value::EnumNumber(number) => {
-            let known = match kind {
-                Kind::Enum(descriptor) => descriptor.get_value(*number),
-                _ => None,
-            };
-            match known {
-                Some(value) => write_string(value.name(), to),
-                None => display(number, to),
-            }
-        }
+        Value::EnumNumber(number) => match kind.as_enum().and_then(|it| it.get_value(*number)) {
+            Some(value) => write_string(value.name(), to),
+            None => display(number, to),
+        },
         Value::Message(message) => write(message, to),
         Value::List(items) => {
             to.push('[');
