@@ -22,10 +22,11 @@ pub(super) fn explain(
         ..state.group_reader().explain(name)?
     };
     let block = state.group_reader().poll_block(group);
+    let tenure = found.tenure.as_ref();
     let mut contenders = Vec::new();
-    if let Some(holder) = found.tenure.as_ref().and_then(|tenure| tenure.holder)
+    if let Some(holder) = tenure.and_then(|tenure| tenure.holder)
         && let Some(contender) = group.contenders.get(&holder)
-        && let Some(node) = found.tenure.as_ref().and_then(|tenure| tenure.node.clone())
+        && let Some(node) = tenure.and_then(|tenure| tenure.node.clone())
     {
         contenders.push(api::ContenderVerdict {
             session: holder,
@@ -37,10 +38,7 @@ pub(super) fn explain(
             cooldown_left_ms: 0,
         });
     }
-    let successor = found
-        .tenure
-        .as_ref()
-        .and_then(|tenure| tenure.successor.as_ref());
+    let successor = tenure.and_then(|tenure| tenure.successor.as_ref());
     for other in &found.others {
         let cooldown = found
             .cooldowns
@@ -129,7 +127,6 @@ pub(super) fn explain(
         });
         format!("the replica set is [{nodes}], and a write needs {acks} besides the leader{start}")
     });
-    let tenure = found.tenure.as_ref();
     let reports = tenure.map_or(&[][..], |tenure| &tenure.reports);
     Some(api::Explanation {
         revision: state.revision(),
@@ -362,16 +359,11 @@ fn pending(group: &coord::Group, found: &coord::Explanation) -> Vec<String> {
             coord::PendingKind::Spread => "a lighter or higher-ranked node takes over",
             coord::PendingKind::Unhealthy => "the holder's health command keeps failing",
         };
-        let to = pending
-            .to
-            .as_ref()
-            .map(|to| format!(", to {to}"))
-            .unwrap_or_default();
-        let from = pending
-            .from
-            .as_ref()
-            .map(|from| format!(", from {from}"))
-            .unwrap_or_default();
+        let part = |word: &str, node: Option<&NodeName>| {
+            node.map_or_else(String::new, |node| format!(", {word} {node}"))
+        };
+        let from = part("from", pending.from.as_ref());
+        let to = part("to", pending.to.as_ref());
         lines.push(format!(
             "{what}{from}{to}, {} ms ago",
             found.now.ms_since(pending.since)
@@ -389,14 +381,12 @@ fn pending(group: &coord::Group, found: &coord::Explanation) -> Vec<String> {
             lines.push(format!("{} is the chosen successor", successor.node));
         }
     }
-    if found.phase.is_believed() {
-        for report in found.tenure.iter().flat_map(|tenure| &tenure.reports) {
-            let needed = found
-                .tenure
-                .as_ref()
-                .and_then(|tenure| tenure.reports_needed);
-            let needed =
-                needed.map_or_else(String::new, |n| format!(" ({n} reports would depose it)"));
+    if found.phase.is_believed()
+        && let Some(tenure) = &found.tenure
+    {
+        let needed = tenure.reports_needed;
+        let needed = needed.map_or_else(String::new, |n| format!(" ({n} reports would depose it)"));
+        for report in &tenure.reports {
             lines.push(format!(
                 "{} reports the holder as faulty, {} ms ago: {}{needed}",
                 report.node,

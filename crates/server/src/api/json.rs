@@ -217,15 +217,13 @@ async fn answer(
             // The answer is computed for all who ask the same.
             context: CallContext::NONE,
         };
-        let (ask, began) = (
-            Ask {
-                version: api.replica.version(),
-                api,
-                caller,
-                query,
-            },
-            std::time::Instant::now(),
-        );
+        let ask = Ask {
+            version: api.replica.version(),
+            api,
+            caller,
+            query,
+        };
+        let began = std::time::Instant::now();
         let mut answer = ask
             .answer(uri.path().trim_start_matches("/api/v1/"))
             .await?;

@@ -185,16 +185,15 @@ impl NativeApi {
             shards.extend(all.map(|(name, shard)| view(state, name, shard)));
             shards.sort_by_key(|shard| shard.slots.from);
         }
-        if let Some(order) = &request.preview {
-            let allowed = state.policy().allow_preview(&caller.principal, order);
-            allowed.map_err(|rejection| refusal::of_rejection(&rejection))?;
-        }
-        let preview = request
-            .preview
-            .map(|order| state.shard_reader().preview_shards(&order));
-        let preview = preview.transpose();
-        let preview = preview.map_err(|rejection| refusal::of_rejection(&rejection))?;
-        let mut preview = preview.unwrap_or_default();
+        let mut preview = match &request.preview {
+            Some(order) => {
+                let allowed = state.policy().allow_preview(&caller.principal, order);
+                allowed.map_err(|rejection| refusal::of_rejection(&rejection))?;
+                let preview = state.shard_reader().preview_shards(order);
+                preview.map_err(|rejection| refusal::of_rejection(&rejection))?
+            }
+            None => Default::default(),
+        };
         preview
             .moves
             .retain(|it| may_view(state, &caller.principal, it.shard.as_str()));

@@ -3,7 +3,7 @@
 use quorate_consensus::Role;
 use quorate_coord::{Criterion, Group, Overload, ShardHealth, State};
 use quorate_replica::Status;
-use quorate_types::{Action, ClusterMode, GroupName};
+use quorate_types::{ClusterMode, GroupName};
 use quorate_wire::api::Warning;
 
 use super::Caller;
@@ -33,9 +33,8 @@ fn of_stalled_databases(api: &super::NativeApi, state: &State) -> Option<Warning
 
 /// Such a group looks idle. Names the first ten that the caller may see.
 pub(super) fn of_failed_leaders(state: &State, caller: &Caller) -> impl Iterator<Item = Warning> {
-    let may_view = |name: &&GroupName| {
-        crate::access::allow(state, &caller.principal, Action::View, Some(name.as_str())).is_ok()
-    };
+    let may_view =
+        |name: &&GroupName| crate::access::may_view(state, &caller.principal, name.as_str());
     let names = left_by_a_crash(state).map(|group| &group.key.name);
     names.filter(may_view).take(10).map(|name| {
         let message = format!(

@@ -31,6 +31,10 @@ struct NoLeader {
     phase: Option<Phase>,
 }
 
+fn no_leader(error: String, phase: Option<Phase>) -> Json<NoLeader> {
+    Json(NoLeader { error, phase })
+}
+
 /// Tells proxies who leads a group: 200 with the holder's endpoints, 404 for an unknown group, 503
 /// while nobody leads.
 async fn leader(
@@ -41,28 +45,19 @@ async fn leader(
     let name = match GroupName::new(&group) {
         Ok(name) => name,
         Err(error) => {
-            let body = NoLeader {
-                error: error.to_string(),
-                phase: None,
-            };
-            return (StatusCode::BAD_REQUEST, Json(body)).into_response();
+            let body = no_leader(error.to_string(), None);
+            return (StatusCode::BAD_REQUEST, body).into_response();
         }
     };
     if let Err(refusal) = check_current(&api, &name).await {
-        let body = NoLeader {
-            error: refusal.to_string(),
-            phase: None,
-        };
-        return (StatusCode::SERVICE_UNAVAILABLE, Json(body)).into_response();
+        let body = no_leader(refusal.to_string(), None);
+        return (StatusCode::SERVICE_UNAVAILABLE, body).into_response();
     }
     let version = api.replica.version();
     let caller = caller.map_or_else(crate::tls::anonymous, |Extension(caller)| caller);
     if let Err(denied) = access::allow(&version.state, &caller, Action::View, Some(name.as_str())) {
-        let body = NoLeader {
-            error: denied.to_string(),
-            phase: None,
-        };
-        return (StatusCode::FORBIDDEN, Json(body)).into_response();
+        let body = no_leader(denied.to_string(), None);
+        return (StatusCode::FORBIDDEN, body).into_response();
     }
     let revision = header_value(&version.state.revision().to_string());
     let mut headers = HeaderMap::new();
@@ -70,20 +65,14 @@ async fn leader(
     headers
         .extend(revision.map(|revision| (HeaderName::from_static("quorate-revision"), revision)));
     let Some(group) = version.state.group(&name) else {
-        let body = NoLeader {
-            error: format!("group {name:?} does not exist"),
-            phase: None,
-        };
-        return (StatusCode::NOT_FOUND, headers, Json(body)).into_response();
+        let body = no_leader(format!("group {name:?} does not exist"), None);
+        return (StatusCode::NOT_FOUND, headers, body).into_response();
     };
     let state = group_state(group);
     let Some(node) = state.leader() else {
         headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-        let body = NoLeader {
-            error: format!("nobody leads group {name:?}"),
-            phase: Some(state.phase),
-        };
-        return (StatusCode::SERVICE_UNAVAILABLE, headers, Json(body)).into_response();
+        let body = no_leader(format!("nobody leads group {name:?}"), Some(state.phase));
+        return (StatusCode::SERVICE_UNAVAILABLE, headers, body).into_response();
     };
     let fields = [
         ("quorate-leader", node.to_string()),

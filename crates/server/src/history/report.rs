@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{HOUR_MS, Happening, History, lock};
 use crate::config::AutoCompaction;
+use crate::membership::Known;
 
 /// The most outages in a report.
 const OUTAGES_MAX: usize = 100;
@@ -282,13 +283,8 @@ pub(super) fn buckets_of(metrics: &str, histogram: &str) -> Buckets {
 
 impl History {
     pub(crate) fn report(&self, caller: &Principal, since_ms: u64) -> Result<Report, ApiError> {
-        crate::access::allow(
-            &self.replica.version().state,
-            caller,
-            Action::View,
-            Some(""),
-        )?;
         let version = self.replica.version();
+        crate::access::allow(&version.state, caller, Action::View, Some(""))?;
         let unfinished = self.unfinished_outages(&version.state);
         let mut events = lock(&self.events).clone();
         (unfinished.iter()).for_each(|outage| events.this_hour().add_outage(outage));
@@ -310,6 +306,7 @@ impl History {
         let mut samples = Vec::from_iter(lock(&self.samples).iter().map(|it| it.1));
         samples.retain(|it| it.at_ms >= since_ms);
         samples.push(super::sampler::sample(self));
+        let known = self.replica.membership.borrow().clone();
         Ok(Report {
             server: self.replica.name.clone(),
             id: self.replica.own,
@@ -319,29 +316,20 @@ impl History {
             quota_bytes: self.quota_bytes,
             compacts: self.compaction != AutoCompaction::Off,
             retention_ms: self.retention().map(|it| it.as_millis() as u64),
-            is_full: self
-                .replica
-                .version()
-                .state
-                .is_alarmed(quorate_coord::AlarmKind::NoSpace),
+            is_full: version.state.is_alarmed(quorate_coord::AlarmKind::NoSpace),
             memory_limit_bytes: crate::admission::cgroup::cgroup_limit(),
             detection_min_ms: self.timing.detection_min.as_millis() as u64,
             detection_allowed_ms: [3 * self.timing.heartbeat_min, self.timing.detection_max]
                 .map(|it| it.as_millis() as u64),
             ttl_ms_min_safe: self.ttl_ms_min_safe,
             syncs: self.syncs_since(since_ms),
-            vital_regions: self.vital_regions(),
+            vital_regions: vital_regions(&known),
             has_flexible_quorums: matches!(
-                self.replica
-                    .membership
-                    .borrow()
-                    .configuration
-                    .incoming
-                    .shape,
+                known.configuration.incoming.shape,
                 Shape::Flexible { .. }
             ),
-            region_voters: self.region_voters(),
-            has_one_zone_with_state: self.has_one_zone_with_state(),
+            region_voters: region_voters(&known),
+            has_one_zone_with_state: has_one_zone_with_state(&known),
         })
     }
 
@@ -374,36 +362,33 @@ impl History {
         }
         buckets
     }
+}
 
-    fn region_voters(&self) -> [usize; 2] {
-        let known = self.replica.membership.borrow().clone();
-        let (voters, mut counts) = (known.configuration.voters(), BTreeMap::new());
-        for (_, member) in known.members().iter().filter(|it| voters.contains(it.0)) {
-            *counts.entry(&member.region).or_insert(0) += 1;
-        }
-        counts.retain(|region, _| !region.is_empty());
-        [counts.into_values().max().unwrap_or(0), voters.len()]
+fn region_voters(known: &Known) -> [usize; 2] {
+    let (voters, mut counts) = (known.configuration.voters(), BTreeMap::new());
+    for (_, member) in known.members().iter().filter(|it| voters.contains(it.0)) {
+        *counts.entry(&member.region).or_insert(0) += 1;
     }
+    counts.retain(|region, _| !region.is_empty());
+    [counts.into_values().max().unwrap_or(0), voters.len()]
+}
 
-    fn has_one_zone_with_state(&self) -> bool {
-        let known = self.replica.membership.borrow().clone();
-        let voters = known.configuration.voters();
-        let (witnesses, full): (Vec<_>, Vec<_>) = (known.members().iter())
-            .filter(|it| voters.contains(it.0))
-            .partition(|it| known.configuration.is_witness(*it.0));
-        !witnesses.is_empty() && full.iter().all(|it| it.1.region == full[0].1.region)
-    }
+fn has_one_zone_with_state(known: &Known) -> bool {
+    let voters = known.configuration.voters();
+    let (witnesses, full): (Vec<_>, Vec<_>) = (known.members().iter())
+        .filter(|it| voters.contains(it.0))
+        .partition(|it| known.configuration.is_witness(*it.0));
+    !witnesses.is_empty() && full.iter().all(|it| it.1.region == full[0].1.region)
+}
 
-    fn vital_regions(&self) -> BTreeSet<String> {
-        let known = self.replica.membership.borrow().clone();
-        let (configuration, members) = (&known.configuration, known.members());
-        let is_vital = |region: &String| {
-            let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);
-            !configuration.can_serve(survives)
-        };
-        let regions = members.values().map(|it| it.region.clone());
-        regions
-            .filter(|it| !it.is_empty() && is_vital(it))
-            .collect()
-    }
+fn vital_regions(known: &Known) -> BTreeSet<String> {
+    let (configuration, members) = (&known.configuration, known.members());
+    let is_vital = |region: &String| {
+        let survives = |id| members.get(&id).is_none_or(|it| it.region != *region);
+        !configuration.can_serve(survives)
+    };
+    let regions = members.values().map(|it| it.region.clone());
+    regions
+        .filter(|it| !it.is_empty() && is_vital(it))
+        .collect()
 }

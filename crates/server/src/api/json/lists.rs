@@ -46,19 +46,11 @@ impl Ask {
     pub(super) fn shards(&self) -> Answer {
         let (state, set) = (&self.version.state, self.name(GroupName::new)?);
         self.allow(&format!("{set}/"))?;
-        let unknown = || {
-            ApiError::new(
-                ApiErrorKind::UnknownGroup,
-                format!("set {set:?} does not exist"),
-            )
+        let Some((_, stored)) = state.shards().sets().find(|it| *it.0 == set) else {
+            let message = format!("set {set:?} does not exist");
+            return Err(ApiError::new(ApiErrorKind::UnknownGroup, message));
         };
-        let spec = &state
-            .shards()
-            .sets()
-            .find(|it| *it.0 == set)
-            .ok_or_else(unknown)?
-            .1
-            .spec;
+        let spec = &stored.spec;
         let label = spec.spread.as_deref().unwrap_or("zone");
         let hosts = state.shards().hosts().filter(|it| it.1.sets.contains(&set));
         let hosts = hosts.map(|(node, it)| {
@@ -138,19 +130,12 @@ impl Ask {
             freshness: LOCAL,
             number: Some(number),
         };
-        let found = self
-            .api
-            .describe_operations(&self.caller, request)
-            .await?
-            .operations
-            .pop();
-        let unknown = || {
-            ApiError::new(
-                ApiErrorKind::UnknownOperation,
-                format!("there is no operation {number}"),
-            )
+        let mut list = self.api.describe_operations(&self.caller, request).await?;
+        let Some(mut operation) = list.operations.pop() else {
+            let message = format!("there is no operation {number}");
+            return Err(ApiError::new(ApiErrorKind::UnknownOperation, message));
         };
-        let (mut operation, after) = (found.ok_or_else(unknown)?, self.after_number()?);
+        let after = self.after_number()?;
         let steps = (0..).zip(std::mem::take(&mut operation.each));
         let mut page = self.page(steps.filter(|it| Some(it.0) > after));
         page["operation"] = json!(operation);
