@@ -44,6 +44,7 @@ pub(crate) use self::intake::{Intake, SharedIntake, WeakIntake};
 use self::memory::Memory;
 use self::slow_streams::SlowStreams;
 use crate::clock;
+use crate::lock;
 use crate::metrics::Metrics;
 use crate::throttle::Throttle;
 
@@ -58,10 +59,6 @@ pub(crate) const LARGE_BYTES: usize = 64 << 10;
 
 pub(crate) static PROCESSORS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, |count| count.get()));
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("no holder of this lock panics")
-}
 
 /// The refusal of a call for lack of capacity or memory. Nothing was applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,6 +13,8 @@ use quorate_replica::{Input, Lane, PeerMessage, Refusal, Request, Response, Stat
 use quorate_types::ReplicaId;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
+use crate::lock;
+
 /// Maximum number of waiting keep-alives, of reads, and of other calls.
 const CALLS_MAX: usize = 16_384;
 /// Maximum size of the waiting commands.
@@ -124,10 +126,6 @@ impl Inbox {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queues> {
-        self.queues.lock().expect("no holder of this lock panics")
-    }
-
     /// Wakes the step thread if it sleeps. Each wake-up is a system call.
     fn wake(&self, mut queues: MutexGuard<'_, Queues>) {
         let was_asleep = std::mem::take(&mut queues.is_asleep);
@@ -139,7 +137,7 @@ impl Inbox {
 
     /// Adds an input of this process, which is never refused.
     pub(crate) fn push(&self, input: Input) {
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         queues.vital.push_back(Waiting {
             input,
             _permits: None,
@@ -170,7 +168,7 @@ impl Inbox {
             input: Input::Peer { from, message },
             _permits: Some(permit),
         };
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         match lane {
             Lane::Vital => queues.vital.push_back(waiting),
             Lane::Log | Lane::Bulk => queues.log.push_back(waiting),
@@ -180,7 +178,7 @@ impl Inbox {
 
     /// Adds a client's call, or returns it if too many wait.
     pub(crate) fn push_call(&self, call: Call) -> Result<(), Call> {
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         let is_keep_alive = matches!(call.request, Request::KeepAlive { .. });
         let is_read = matches!(call.request, Request::Read);
         let others = queues.calls.len() - queues.keep_alives - queues.reads;
@@ -213,14 +211,14 @@ impl Inbox {
     }
 
     fn push_status(&self, answer: oneshot::Sender<Status>) {
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         queues.status.push(answer);
         self.wake(queues);
     }
 
     /// Ends the step thread.
     pub(crate) fn close(&self) {
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         queues.closed = true;
         self.wake(queues);
     }
@@ -238,7 +236,7 @@ impl Inbox {
     /// thread run first.
     pub(crate) async fn arrived(&self, timeout: Duration, commands: Commands) {
         let may_sleep = {
-            let mut queues = self.lock();
+            let mut queues = lock(&self.queues);
             queues.commands = commands;
             queues.is_asleep = queues.lets_sleep();
             queues.is_asleep
@@ -252,7 +250,7 @@ impl Inbox {
 
     /// Takes all vital inputs, all calls, and up to `log_max` appends.
     pub(crate) fn take(&self, log_max: usize) -> Round {
-        let mut queues = self.lock();
+        let mut queues = lock(&self.queues);
         queues.is_asleep = false;
         let count = queues.log.len().min(log_max);
         let log: VecDeque<Waiting> = queues.log.drain(..count).collect();

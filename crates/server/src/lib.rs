@@ -48,6 +48,8 @@ mod warnings;
 mod witness;
 mod zookeeper;
 
+use std::sync::{Mutex, MutexGuard};
+
 pub use config::{ConfigError, ConfigFile, Joined, ServerConfig};
 pub use data::boot::{BootError, identity_in};
 pub use data::recover::{Dropped, Rescued};
@@ -64,3 +66,7 @@ pub use warnings::links::{peer_unreachable, server_lags};
 
 /// The version of this software.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no holder of this lock panics")
+}

@@ -8,6 +8,7 @@ use quorate_text::{Field, Message};
 use quorate_types::Action;
 
 use crate::audit::AuditView;
+use crate::lock;
 use crate::peer::{Introduction, Peers};
 use crate::replica::ReplicaHandle;
 use crate::tls::Port;
@@ -24,8 +25,7 @@ pub(crate) struct MemberChanges {
 impl MemberChanges {
     /// Refuses a change that would cut a member off, or lose the audit log.
     pub(crate) async fn check(&self, change: &MemberChange) -> Result<(), String> {
-        let seen = self.introduction.certificates.lock().map(|it| it.clone());
-        let mut certificates = seen.expect("no holder of this lock panics");
+        let mut certificates = lock(&self.introduction.certificates).clone();
         certificates.extend((self.peer_tls.iter()).map(|it| (self.replica.own, it.names())));
         let cut_off = self
             .replica

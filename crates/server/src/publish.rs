@@ -6,7 +6,7 @@
 //! so that the simulator runs it, too.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -20,6 +20,7 @@ use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
 
 use self::deltas::{Delta, Source};
+use crate::lock;
 use crate::tasks;
 
 pub(crate) mod deltas;
@@ -162,10 +163,6 @@ impl Publisher {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Feed<Arc<Batch>>> {
-        self.ring.lock().expect("no holder of this lock panics")
-    }
-
     /// The newest version.
     pub(crate) fn version(&self) -> Arc<Version> {
         self.version.load_full()
@@ -179,12 +176,12 @@ impl Publisher {
 
     /// The newest version, and the place in the ring right after it.
     pub(crate) fn subscribe(&self) -> (Arc<Version>, Place) {
-        let ring = self.lock();
+        let ring = lock(&self.ring);
         (self.version.load_full(), ring.end())
     }
 
     pub(crate) fn at(&self, place: Place) -> Next<Arc<Batch>> {
-        self.lock().at(place)
+        lock(&self.ring).at(place)
     }
 
     /// Waits for the batch at a place; `None` if the stream has fallen out of the ring.
@@ -206,11 +203,11 @@ impl Publisher {
     /// Frees the changes that streams had this long to take, so that a server at rest has no
     /// memory of its last hundred thousand elections.
     pub(crate) async fn forget_forever(&self) {
-        let mut old = self.lock().end();
+        let mut old = lock(&self.ring).end();
         loop {
             tokio::time::sleep(KEPT).await;
             let (batches, end) = {
-                let mut ring = self.lock();
+                let mut ring = lock(&self.ring);
                 (ring.forget_until(old), ring.end())
             };
             old = end;
@@ -264,7 +261,7 @@ impl Publisher {
         }
         let changes_ring = published.reset || batch.is_some();
         let retired = {
-            let mut ring = self.lock();
+            let mut ring = lock(&self.ring);
             let before = self.version.load().clocks;
             let version = Arc::new(Version {
                 state: published.state,

@@ -1,8 +1,10 @@
 //! The typical and the worst value of the last few measurements.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
+
+use crate::lock;
 
 const KEPT: usize = 8;
 
@@ -23,12 +25,8 @@ pub(crate) struct Summary {
 }
 
 impl Recent {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(Instant, Duration)>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     pub(crate) fn note(&self, now: Instant, sample: Duration) {
-        let mut samples = self.lock();
+        let mut samples = lock(&self.0);
         if samples.len() == KEPT {
             samples.pop_front();
         }
@@ -36,12 +34,12 @@ impl Recent {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.lock().len() == KEPT
+        lock(&self.0).len() == KEPT
     }
 
     /// `None` before the first measurement.
     pub(crate) fn summary(&self, now: Instant) -> Option<Summary> {
-        let samples = self.lock();
+        let samples = lock(&self.0);
         let (last, _) = *samples.back()?;
         let mut lengths: Vec<Duration> = samples.iter().map(|(_, length)| *length).collect();
         drop(samples);

@@ -16,6 +16,7 @@ use quorate_types::{ClusterEpoch, ConfigEpoch, LogIndex, ReplicaId};
 use crate::clock;
 use crate::config::ServerConfig;
 use crate::entry_label::EntryLabel;
+use crate::lock;
 
 /// A witness's snapshot holds only the members, so a larger file is not decoded to find out.
 const WITNESS_SNAPSHOT_BYTES_MAX: u64 = 16 << 10;
@@ -82,7 +83,7 @@ impl SharedDataDir {
         &self,
         change: impl FnOnce(&mut DataDir) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
-        let mut data_dir = self.0.lock().expect("no holder of this lock panics");
+        let mut data_dir = lock(&self.0);
         change(data_dir.as_mut().ok_or(StorageError::Poisoned)?)
     }
 
@@ -92,8 +93,7 @@ impl SharedDataDir {
 
     /// Whether a peer's disk is recorded.
     pub(crate) fn has_met(&self, peer: ReplicaId) -> bool {
-        let data_dir = self.0.lock().expect("no holder of this lock panics");
-        data_dir
+        lock(&self.0)
             .as_ref()
             .is_some_and(|it| it.peers().contains_key(&peer))
     }
@@ -118,7 +118,7 @@ impl SharedDataDir {
 
     /// Releases the directory, so that it can be locked again.
     pub(crate) fn close(&self) {
-        self.0.lock().expect("no holder of this lock panics").take();
+        lock(&self.0).take();
     }
 }
 

@@ -9,13 +9,14 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::{Duration, Instant};
 
 use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
+use crate::lock;
 use crate::tasks;
 
 /// The time slice of each thread.
@@ -164,10 +165,6 @@ impl Pacer {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().expect("no holder of this lock panics")
-    }
-
     fn slice_us(&self) -> u64 {
         SLICE_US * self.threads as u64
     }
@@ -198,7 +195,7 @@ impl Pacer {
     }
 
     fn next_batch(&self) -> Vec<Waker> {
-        let mut queue = self.lock();
+        let mut queue = lock(&self.queue);
         let next = std::iter::from_fn(|| queue.pop());
         let batch = Vec::from_iter(next.take(self.batch_size));
         match batch.first() {
@@ -213,7 +210,7 @@ impl Pacer {
     pub(crate) fn lane(self: &Arc<Self>) -> Arc<Lane> {
         Arc::new(Lane {
             pacer: Arc::clone(self),
-            id: self.lock().draw(),
+            id: lock(&self.queue).draw(),
             next_start: Arc::default(),
         })
     }
@@ -279,7 +276,7 @@ impl Paced {
         if has_time && !self.has_waited && !pacer.is_congested.load(Relaxed) {
             return Poll::Ready(());
         }
-        let mut queue = pacer.lock();
+        let mut queue = lock(&pacer.queue);
         if has_time && (self.ticket).is_some_and(|it| !queue.waiting.contains_key(&it)) {
             self.ticket = None;
             return Poll::Ready(());

@@ -7,10 +7,12 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
+
+use crate::lock;
 
 /// A younger connection is not sent away: without a quorum, clients would reconnect all the time.
 const SEND_AWAY_AGE: Duration = Duration::from_secs(2);
@@ -46,18 +48,14 @@ impl Connection {
 pub(crate) struct Redials(Mutex<HashMap<IpAddr, Instant>>);
 
 impl Redials {
-    fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, Instant>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     fn expect(&self, host: IpAddr, now: Instant) {
-        let mut hosts = self.lock();
+        let mut hosts = lock(&self.0);
         hosts.retain(|_, at| now < *at + REDIAL_TIME);
         hosts.insert(host, now);
     }
 
     pub(crate) fn is_expected(&self, host: IpAddr, now: Instant) -> bool {
-        (self.lock().get(&host)).is_some_and(|at| now < *at + REDIAL_TIME)
+        (lock(&self.0).get(&host)).is_some_and(|at| now < *at + REDIAL_TIME)
     }
 }
 
@@ -73,6 +71,6 @@ mod tests {
         assert!(redials.is_expected(host, now) && !redials.is_expected(other, now));
         assert!(!redials.is_expected(host, now + REDIAL_TIME));
         redials.expect(other, now + REDIAL_TIME);
-        assert_eq!(redials.lock().len(), 1);
+        assert_eq!(lock(&redials.0).len(), 1);
     }
 }

@@ -6,13 +6,15 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use metrics::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
+
+use crate::lock;
 
 /// How many of the newest connections take turns at a full port.
 const RECENT: usize = 256;
@@ -44,24 +46,22 @@ impl Slots {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (Instant, CancellationToken)>> {
-        (self.evictable.lock()).expect("no holder of this lock panics")
-    }
-
-    fn shares(&self) -> MutexGuard<'_, BTreeMap<IpAddr, usize>> {
-        self.shares.lock().expect("no holder of this lock panics")
-    }
-
     /// Without memory, no more than a few hundred connections without vital calls get in.
     pub(crate) fn is_full(&self, lacks_memory: bool) -> bool {
-        self.free.available_permits() == 0 || (lacks_memory && self.lock().len() >= 2 * RECENT)
+        self.free.available_permits() == 0
+            || (lacks_memory && lock(&self.evictable).len() >= 2 * RECENT)
     }
 
     /// Closes one connection, unless all have made vital calls. Returns whether it did.
     pub(crate) async fn evict(&self) -> bool {
         loop {
             let recent = |(serial, (end, _)): (&u64, &(Instant, _))| (*end, *serial);
-            let victim = self.lock().iter().rev().take(RECENT).map(recent).min();
+            let victim = lock(&self.evictable)
+                .iter()
+                .rev()
+                .take(RECENT)
+                .map(recent)
+                .min();
             let Some((grace_end, serial)) = victim else {
                 return false;
             };
@@ -70,7 +70,7 @@ impl Slots {
                 sleep_until(grace_end.min(Instant::now() + GRACE)).await;
                 continue;
             }
-            if let Some((_, evicted)) = self.lock().remove(&serial) {
+            if let Some((_, evicted)) = lock(&self.evictable).remove(&serial) {
                 evicted.cancel();
                 return true;
             }
@@ -84,7 +84,7 @@ impl Slots {
         evicted: CancellationToken,
     ) -> Arc<Slot> {
         let permit = Arc::clone(&self.free).acquire_owned().await;
-        (self.lock()).insert(serial, (Instant::now() + GRACE, evicted));
+        lock(&self.evictable).insert(serial, (Instant::now() + GRACE, evicted));
         self.open.increment(1.0);
         Arc::new(Slot {
             slots: Arc::clone(self),
@@ -113,20 +113,20 @@ impl Slot {
     }
 
     fn set_grace(&self, time: Duration) {
-        if let Some((grace_end, _)) = self.slots.lock().get_mut(&self.serial) {
+        if let Some((grace_end, _)) = lock(&self.slots.evictable).get_mut(&self.serial) {
             *grace_end = Instant::now() + time;
         }
     }
 
     /// Exempts the connection from eviction.
     pub(crate) fn protect(&self) {
-        self.slots.lock().remove(&self.serial);
+        lock(&self.slots.evictable).remove(&self.serial);
     }
 
     /// Like [`protect`](Self::protect), unless the host already holds half of the port's slots:
     /// it may be leaking connections that keep their sessions alive.
     pub(crate) fn protect_within_share(&self, host: IpAddr) {
-        let mut shares = self.slots.shares();
+        let mut shares = lock(&self.slots.shares);
         let share = shares.get(&host).copied().unwrap_or_default();
         if share < self.slots.count / 2 && self.counted_for.set(host).is_ok() {
             shares.insert(host, share + 1);
@@ -139,7 +139,7 @@ impl Drop for Slot {
     fn drop(&mut self) {
         self.protect();
         if let Some(host) = self.counted_for.get()
-            && let Entry::Occupied(mut share) = self.slots.shares().entry(*host)
+            && let Entry::Occupied(mut share) = lock(&self.slots.shares).entry(*host)
         {
             *share.get_mut() -= 1;
             if *share.get() == 0 {
@@ -181,7 +181,7 @@ mod tests {
             slot.protect_within_share([127, 0, 0, host].into());
             slot
         };
-        let evictable = || Vec::from_iter(slots.lock().keys().copied());
+        let evictable = || Vec::from_iter(lock(&slots.evictable).keys().copied());
         let first = protected(0, 1).await;
         let others = [
             protected(1, 1).await,
@@ -193,7 +193,7 @@ mod tests {
         let last = protected(4, 1).await;
         assert_eq!(evictable(), [2]);
         drop((others, last));
-        assert!(slots.shares().is_empty());
+        assert!(lock(&slots.shares).is_empty());
     }
 
     #[tokio::test(start_paused = true)]

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use super::{LANES, Levels, LostDisks, Probation, lane_name};
 use crate::config::UPGRADE_STEP;
 use crate::data::boot::SharedDataDir;
+use crate::lock;
 use crate::membership::Known;
 use crate::tasks;
 use crate::tls::Names;
@@ -412,8 +413,7 @@ impl Introduction {
         }
         self.levels.check(self.own, theirs.from, theirs.features)?;
         self.check_disk(theirs.from, theirs.disk_id).await?;
-        let certificates = self.certificates.lock();
-        (certificates.expect("no holder of this lock panics")).insert(theirs.from, names.clone());
+        lock(&self.certificates).insert(theirs.from, names.clone());
         Ok(())
     }
 
@@ -445,12 +445,7 @@ impl Introduction {
         peer: ReplicaId,
         presented: u64,
     ) -> Result<(), RefusedPeer> {
-        let known = self
-            .disks
-            .lock()
-            .expect("no holder of this lock panics")
-            .get(&peer)
-            .copied();
+        let known = lock(&self.disks).get(&peer).copied();
         match known {
             Some(known) if known == presented => return Ok(()),
             Some(known) => {
@@ -468,10 +463,7 @@ impl Introduction {
                 .await;
         match remembered {
             Ok(Ok(())) => {
-                self.disks
-                    .lock()
-                    .expect("no holder of this lock panics")
-                    .insert(peer, presented);
+                lock(&self.disks).insert(peer, presented);
                 Ok(())
             }
             Ok(Err(StorageError::PeerChanged {

@@ -1,7 +1,7 @@
 //! One lane to one peer: a bounded queue between the step thread and the connection.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use metrics::Counter;
@@ -9,6 +9,7 @@ use quorate_replica::{Lane, PeerMessage};
 use tokio::sync::Notify;
 
 use super::lane_name;
+use crate::lock;
 use crate::metrics::Metrics;
 
 /// How long calls for the leader wait for a connection. A server that starts may hear from the
@@ -56,13 +57,9 @@ impl Link {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().expect("no holder of this lock panics")
-    }
-
     /// Queues a message. Call [`wake`](Self::wake) afterwards.
     pub(super) fn push(&self, message: PeerMessage) {
-        let mut queue = self.lock();
+        let mut queue = lock(&self.queue);
         if !queue.open {
             if matches!(
                 message,
@@ -93,7 +90,7 @@ impl Link {
 
     /// Begins to accept messages.
     pub(super) fn open(&self) {
-        let mut queue = self.lock();
+        let mut queue = lock(&self.queue);
         let early = std::mem::take(&mut queue.early).into_iter();
         let young = early.filter(|(at, _)| at.elapsed() < EARLY_FOR);
         queue.messages = young.map(|(_, message)| message).collect();
@@ -102,7 +99,7 @@ impl Link {
 
     /// Stops accepting messages, and drops those that wait.
     pub(super) fn close(&self) {
-        let mut queue = self.lock();
+        let mut queue = lock(&self.queue);
         queue.messages.clear();
         queue.open = false;
     }
@@ -111,7 +108,7 @@ impl Link {
     pub(super) async fn take(&self, count: usize) -> Vec<PeerMessage> {
         loop {
             {
-                let mut queue = self.lock();
+                let mut queue = lock(&self.queue);
                 if !queue.messages.is_empty() {
                     let count = queue.messages.len().min(count);
                     return queue.messages.drain(..count).collect();
@@ -160,7 +157,7 @@ mod tests {
         };
         link.push(answers(1));
         link.push(forward(2));
-        link.lock().early[1].0 -= EARLY_FOR;
+        lock(&link.queue).early[1].0 -= EARLY_FOR;
         link.push(forward(3));
         link.open();
         assert_eq!(link.take(100).await, vec![answers(1), forward(3)]);

@@ -26,6 +26,7 @@ use super::path::Path;
 use super::stream::{Stream, adopt};
 use super::{Peers, lane_name};
 use crate::inbox::Inbox;
+use crate::lock;
 use crate::membership::{FAREWELL, Known};
 use crate::metrics::Metrics;
 use crate::tasks;
@@ -178,11 +179,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
             let is_fallback = accepted.is_fallback;
             let reader = tasks::spawn_on(&peering, Arc::clone(&shared).read(accepted));
             let _abort_on_drop = AbortOnDrop(reader.abort_handle());
-            let before = shared
-                .readers
-                .lock()
-                .expect("no holder of this lock panics")
-                .insert(place, reader.abort_handle());
+            let before = lock(&shared.readers).insert(place, reader.abort_handle());
             if let Some(before) = before {
                 before.abort();
             }
@@ -331,7 +328,7 @@ impl Shared {
 
     fn refuse(&self, reason: &'static str, address: SocketAddr, why: &dyn std::fmt::Display) {
         self.metrics.peer_refused(reason).increment(1);
-        let mut logged = self.logged.lock().expect("no holder of this lock panics");
+        let mut logged = lock(&self.logged);
         if logged
             .get(reason)
             .is_none_or(|at| at.elapsed() >= REFUSAL_LOG_INTERVAL)

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_consensus::Configuration;
 use quorate_types::ReplicaId;
 
+use crate::lock;
 use crate::throttle::Throttle;
 
 /// While such a member runs, this server meets it again much sooner.
@@ -29,28 +30,20 @@ impl LostDisks {
     /// The member has its disk until the result is dropped.
     pub(super) fn note_connected(&self, member: ReplicaId) -> Arc<()> {
         let connection = Arc::new(());
-        let mut connected = self
-            .connected
-            .lock()
-            .expect("no holder of this lock panics");
-        connected.insert(member, Arc::downgrade(&connection));
+        lock(&self.connected).insert(member, Arc::downgrade(&connection));
         connection
     }
 
     pub(super) fn note(&self, member: ReplicaId, members: &Configuration) {
-        let met_at = self.met_at.lock();
-        (met_at.expect("no holder of this lock panics")).insert(member, Instant::now());
+        lock(&self.met_at).insert(member, Instant::now());
         if self.leave_no_quorum(members) && self.logged.allows() {
             tracing::error!("{SURVIVOR}");
         }
     }
 
     pub(super) fn leave_no_quorum(&self, members: &Configuration) -> bool {
-        let met_at = self.met_at.lock().expect("no holder of this lock panics");
-        let connected = self
-            .connected
-            .lock()
-            .expect("no holder of this lock panics");
+        let met_at = lock(&self.met_at);
+        let connected = lock(&self.connected);
         let is_lost = |id| {
             met_at.get(&id).is_some_and(|at| at.elapsed() < REMEMBERED)
                 && connected

@@ -5,11 +5,13 @@
 //! another one is dialled beside it, and the first that works is used. The answers also measure the
 //! round trip, for planning the membership.
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 use tokio::time::sleep_until;
+
+use crate::lock;
 
 /// Minimum time between two questions.
 pub(super) const ASK_INTERVAL: Duration = Duration::from_millis(50);
@@ -57,13 +59,9 @@ impl Pulse {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no holder of this lock panics")
-    }
-
     /// Whether to send a question with the data written at `now`. If true, it counts as asked.
     pub(super) fn ask(&self, now: Instant) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let is_soon = state
             .last_asked
             .is_some_and(|last| now < last + ASK_INTERVAL);
@@ -80,7 +78,7 @@ impl Pulse {
     /// Records an answer and returns the round trip; `None` if the connection was already doubted,
     /// since that measures an outage.
     pub(super) fn answered(&self, now: Instant) -> Option<Duration> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let patience = state.patience();
         let asked = state.asked.take()?;
         let sample = now.saturating_duration_since(asked);
@@ -94,7 +92,7 @@ impl Pulse {
 
     /// When the open question becomes a doubt.
     fn doubted_at(&self) -> Option<Instant> {
-        let state = self.lock();
+        let state = lock(&self.state);
         Some(state.asked? + state.patience())
     }
 
@@ -120,7 +118,7 @@ impl Pulse {
 
     /// Waits until no question is open.
     pub(super) async fn calm(&self) {
-        while self.lock().asked.is_some() {
+        while lock(&self.state).asked.is_some() {
             self.changed.notified().await;
         }
     }

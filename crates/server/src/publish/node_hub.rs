@@ -5,13 +5,14 @@
 //! send it, so a slow node keeps no memory alive.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_replica::{Next, Place};
 use quorate_types::SessionKey;
 use tokio::sync::mpsc;
 
 use super::{Batch, Publisher, RING, Version};
+use crate::lock;
 
 /// A session, and a number: for a moment after a reconnect, a session has two streams.
 type StreamKey = (SessionKey, u64);
@@ -40,14 +41,10 @@ impl NodeHub {
         (Arc::clone(&hub), hub.dispatch_forever(place))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Streams> {
-        self.streams.lock().expect("no holder of this lock panics")
-    }
-
     /// The newest version, and the later batches that concern a session.
     pub(crate) fn subscribe(&self, session: SessionKey) -> (Arc<Version>, Subscription<'_>) {
         let (sender, places) = mpsc::channel(RING.batches_max);
-        let mut streams = self.lock();
+        let mut streams = lock(&self.streams);
         streams.number_last += 1;
         let key = (session, streams.number_last);
         streams.open.insert(key, sender);
@@ -71,18 +68,18 @@ impl NodeHub {
             } else {
                 // In this order, streams that start over cannot start before `next`.
                 (_, next) = self.publisher.subscribe();
-                self.lock().open.clear();
+                lock(&self.streams).open.clear();
             }
         }
     }
 
     fn dispatch(&self, place: Place, batch: &Batch) {
-        if self.lock().open.is_empty() {
+        if lock(&self.streams).open.is_empty() {
             return;
         }
         // Outside the lock: the first use indexes the batch.
         let sessions = batch.sessions();
-        let open = &mut self.lock().open;
+        let open = &mut lock(&self.streams).open;
         // A stream with a full channel has fallen out of the ring.
         let lags = |_: &StreamKey, to: &mut mpsc::Sender<Place>| to.try_send(place).is_err();
         if batch.changes_rights {
@@ -121,7 +118,7 @@ impl Subscription<'_> {
 
 impl Drop for Subscription<'_> {
     fn drop(&mut self) {
-        self.hub.lock().open.remove(&self.key);
+        lock(&self.hub.streams).open.remove(&self.key);
     }
 }
 
@@ -156,7 +153,7 @@ mod tests {
         assert_eq!(late.next().await.unwrap().revision(), Revision(3));
         assert!(other.next().now_or_never().is_none());
         drop((early, late, other));
-        assert!(hub.lock().open.is_empty());
+        assert!(lock(&hub.streams).open.is_empty());
     }
 
     #[tokio::test]
@@ -180,7 +177,7 @@ mod tests {
         publisher.publish(applied(1, vec![ended(1)]));
         assert!(quick.next().await.is_some());
         let (_, end) = publisher.subscribe();
-        publisher.lock().forget_until(end);
+        lock(&publisher.ring).forget_until(end);
         publisher.publish(applied(2, vec![ended(2)]));
         assert!(slow.next().await.is_none());
         assert!(idle.next().await.is_some());

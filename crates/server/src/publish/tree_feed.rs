@@ -2,13 +2,14 @@
 //!
 //! They stay out of the ring, where each write of a znode would wake all nodes' streams.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_coord::Event;
 use quorate_replica::AppliedEntry;
 use tokio::sync::Notify;
 
 use super::{Publisher, Version};
+use crate::lock;
 
 /// If the port has not taken this many, it must do without them.
 const EVENTS_MAX: usize = 1 << 20;
@@ -29,10 +30,6 @@ pub(super) struct TreeFeed {
 }
 
 impl TreeFeed {
-    fn lock(&self) -> MutexGuard<'_, Option<TreeNews>> {
-        self.news.lock().expect("no holder of this lock panics")
-    }
-
     /// Removes the tree's events from the entries.
     pub(super) fn extract(applied: &mut [AppliedEntry]) -> Vec<Event> {
         let is_of_tree = |event: &mut Event| {
@@ -49,7 +46,7 @@ impl TreeFeed {
         is_reset: bool,
         publish: impl FnOnce() -> T,
     ) -> T {
-        let mut news = self.lock();
+        let mut news = lock(&self.news);
         if let Some(news) = news.as_mut().filter(|_| is_reset || !events.is_empty()) {
             if is_reset || news.events.len() > EVENTS_MAX {
                 (news.events, news.has_gap) = (Vec::new(), true);
@@ -65,7 +62,7 @@ impl Publisher {
     /// The newest version, and what happened to the tree between the last call's and this one. The
     /// first call begins the collection. Only the ZooKeeper port may call it.
     pub(crate) fn take_tree_news(&self) -> (Arc<Version>, TreeNews) {
-        let mut news = self.tree.lock();
+        let mut news = lock(&self.tree.news);
         let taken = news.replace(TreeNews::default());
         (self.version(), taken.unwrap_or_default())
     }

@@ -2,20 +2,18 @@
 //! thousands may wait.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 
 use quorate_types::LogIndex;
 use tokio::sync::oneshot;
+
+use crate::lock;
 
 /// The calls, by the index that they wait for.
 #[derive(Default)]
 pub(super) struct Waiting(Mutex<BTreeMap<LogIndex, Vec<oneshot::Sender<()>>>>);
 
 impl Waiting {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<LogIndex, Vec<oneshot::Sender<()>>>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     /// A receiver that ends when `index` is applied; `None` if it is already.
     pub(super) fn until(
         &self,
@@ -25,7 +23,7 @@ impl Waiting {
         if applied() >= index {
             return None;
         }
-        let mut waiting = self.lock();
+        let mut waiting = lock(&self.0);
         // It may have been applied before the lock was taken.
         if applied() >= index {
             return None;
@@ -38,7 +36,7 @@ impl Waiting {
     /// Everything through `applied` is applied.
     pub(super) fn wake(&self, applied: LogIndex) {
         let reached = {
-            let mut waiting = self.lock();
+            let mut waiting = lock(&self.0);
             let later = waiting.split_off(&applied.next());
             std::mem::replace(&mut *waiting, later)
         };

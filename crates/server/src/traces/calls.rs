@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use axum::http::{HeaderName, Request};
@@ -18,6 +18,7 @@ use quorate_types::{LogIndex, Revision, TraceId};
 
 use super::{Span, Traces};
 use crate::config::CALL_TIMEOUT;
+use crate::lock;
 use crate::publish::Publisher;
 use crate::tasks;
 
@@ -83,10 +84,6 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    fn steps(&self) -> MutexGuard<'_, VecDeque<Step>> {
-        self.steps.lock().expect("no holder of this lock panics")
-    }
-
     /// Call it before a step, and pass a time that it returns to [`note`](Self::note).
     pub(crate) fn begin(&self) -> Option<SystemTime> {
         (self.commands.load(Ordering::Relaxed) > 0).then(SystemTime::now)
@@ -94,7 +91,7 @@ impl Progress {
 
     pub(crate) fn note(&self, began: SystemTime, replica: &Replica) {
         let indexes = [replica.last_index(), replica.commit(), replica.applied()];
-        let mut steps = self.steps();
+        let mut steps = lock(&self.steps);
         if steps.back().is_none_or(|it| it.indexes != indexes) {
             if steps.len() == STEPS_MAX {
                 steps.pop_front();
@@ -109,7 +106,7 @@ impl Progress {
 
     /// The steps that appended, committed and applied an entry.
     fn of(&self, index: LogIndex) -> Option<[Step; 3]> {
-        let steps = self.steps();
+        let steps = lock(&self.steps);
         let first = |at: usize| {
             steps
                 .iter()

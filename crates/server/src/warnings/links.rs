@@ -8,6 +8,7 @@ use quorate_types::{LogIndex, ReplicaId};
 use quorate_wire::api::Warning;
 
 use super::ServerWarnings;
+use crate::lock;
 
 /// A server that is silent for longer is down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -34,14 +35,14 @@ pub(crate) fn disk_stalled() -> Warning {
 impl ServerWarnings {
     /// Call it once a second.
     pub(crate) fn record_log_end(&self, last: LogIndex) {
-        let mut ends = self.log_ends.lock().expect("no holder of this lock panics");
+        let mut ends = lock(&self.log_ends);
         ends.rotate_right(1);
         ends[0] = last;
     }
 
     /// The last entry that has been in this server's log for three seconds.
     pub(crate) fn old_log_end(&self) -> LogIndex {
-        let ends = *self.log_ends.lock().expect("no holder of this lock panics");
+        let ends = *lock(&self.log_ends);
         ends.into_iter().min().unwrap_or_default()
     }
 
