@@ -46,7 +46,6 @@ use crate::http::pacer::{Paced, Pacer, Pacers, yield_to_ready};
 use crate::http::refusal::unknown_path;
 use crate::http::send_away::{Connection, REDIAL_DELAY, Redials};
 use crate::http::slots::{Slot, Slots};
-use crate::metrics::Metrics;
 use crate::policy::{Kind, Policy, Tag};
 use crate::replica::ReplicaHandle;
 use crate::stop::ErrorChain;
@@ -66,7 +65,6 @@ pub(crate) struct ClientListener {
     pub(crate) connections_max: usize,
     /// When a connection last found this port full.
     pub(crate) full_at: Arc<arc_swap::ArcSwapOption<Instant>>,
-    pub(crate) metrics: Arc<Metrics>,
 }
 
 /// What a port serves.
@@ -244,15 +242,9 @@ async fn accept_forever(
     leaving: &CancellationToken,
     connections: &mut JoinSet<()>,
 ) {
-    let ClientListener {
-        listener,
-        tls,
-        routes,
-        connections_max,
-        full_at,
-        metrics,
-    } = parts;
-    let routes = Arc::new(routes);
+    let (listener, connections_max) = (parts.listener, parts.connections_max);
+    let routes = Arc::new(parts.routes);
+    let (metrics, admission) = (&routes.replica.metrics, &routes.replica.calls.admission);
     let slots = Slots::new(connections_max, metrics.http_connections.clone());
     let redials = Arc::<Redials>::default();
     let (full, closed) = (Throttle::default(), Arc::new(Throttle::default()));
@@ -270,15 +262,8 @@ async fn accept_forever(
                 continue;
             }
         };
-        if slots.is_full(
-            !routes
-                .replica
-                .calls
-                .admission
-                .memory
-                .allows(Use::Connection),
-        ) {
-            full_at.store(Some(Arc::new(Instant::now())));
+        if slots.is_full(!admission.memory.allows(Use::Connection)) {
+            parts.full_at.store(Some(Arc::new(Instant::now())));
             if full.allows() {
                 tracing::warn!(
                     connections_max,
@@ -287,10 +272,10 @@ async fn accept_forever(
             }
             (metrics.http_limit_closures).increment(u64::from(slots.evict().await));
         }
-        let footprint = routes.replica.calls.admission.footprints.open(address);
+        let footprint = admission.footprints.open(address);
         let slot = slots.take(accepted, footprint.evicted.clone()).await;
-        let tls = tls.as_ref().map(|port| port.acceptor());
-        let (routes, metrics) = (Arc::clone(&routes), Arc::clone(&metrics));
+        let tls = parts.tls.as_ref().map(|port| port.acceptor());
+        let (routes, metrics) = (Arc::clone(&routes), Arc::clone(metrics));
         let connection = Connection {
             address,
             accepted_at: Instant::now(),

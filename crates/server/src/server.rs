@@ -117,14 +117,6 @@ impl Listeners {
     /// # Errors
     /// [`StartError::Listen`]: choose another address, or stop the process that uses it.
     pub fn bind(config: &ServerConfig) -> Result<Self, StartError> {
-        let bind = |whom, field, address: SocketAddr| {
-            listen(address).map_err(|source| StartError::Listen {
-                whom,
-                address,
-                field,
-                source,
-            })
-        };
         Ok(Self {
             client: bind("clients", "client_listen", config.client_listen)?,
             peer: bind("peers", "peer_listen", config.peer_listen).inspect(peer::limit_segments)?,
@@ -173,6 +165,19 @@ impl Server {
         let booted = boot::boot(config)?;
         start::start(config, listeners, tls, booted)
     }
+}
+
+fn bind(
+    whom: &'static str,
+    field: &'static str,
+    address: SocketAddr,
+) -> Result<TcpListener, StartError> {
+    listen(address).map_err(|source| StartError::Listen {
+        whom,
+        address,
+        field,
+        source,
+    })
 }
 
 fn open_ports(config: &ServerConfig) -> Result<Ports, StartError> {
@@ -326,7 +331,7 @@ impl RunningServer {
     /// successor's first commit. Then this server refuses new calls and answers those under way.
     /// The process may end right after this without losing anything that was acknowledged.
     pub async fn leave(&mut self) {
-        if self.role_view().role == Role::Leader && self.has_possible_successor() {
+        if self.role_view().role == Role::Leader && !self.possible_successors().is_empty() {
             tracing::info!("handing the cluster's leadership over");
             // An attempt fails while its successor lags.
             let asking = async {
@@ -362,10 +367,6 @@ impl RunningServer {
             });
             drop(tokio::time::timeout(LAST_WORDS, flushing).await);
         }
-    }
-
-    fn has_possible_successor(&self) -> bool {
-        !self.possible_successors().is_empty()
     }
 
     /// The other members that may lead.

@@ -5,6 +5,7 @@
 //! packets at once, an old one only after ever longer pauses, so the peer is found as soon as the
 //! network works again. The same is done for a connection that no longer gets through ([`Pulse`]).
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -409,7 +410,7 @@ impl Dialler {
         // The set polls it only when it is woken, and not for each message that is sent.
         let mut ending = FuturesUnordered::from_iter([ending]);
         tokio::select! {
-            error = self.write_forever(writer, &pulse, level) => Ended::Lost(error),
+            Err(error) = self.write_forever(writer, &pulse, level) => Ended::Lost(error),
             Some(ended) = ending.next() => ended,
         }
     }
@@ -461,7 +462,7 @@ impl Dialler {
         mut writer: WriteHalf<Box<dyn Stream>>,
         pulse: &Pulse,
         level: FeatureLevel,
-    ) -> io::Error {
+    ) -> io::Result<Infallible> {
         let mut buffer = BytesMut::new();
         // On reading this, the acceptor takes the connection into use. Abandoned attempts never
         // send it.
@@ -472,9 +473,7 @@ impl Dialler {
         {
             put_frame(&mut buffer, &address_frame(epoch, &address));
         }
-        if let Err(error) = self.write(&mut writer, &buffer).await {
-            return error;
-        }
+        self.write(&mut writer, &buffer).await?;
         loop {
             let messages = tokio::select! {
                 biased;
@@ -483,9 +482,7 @@ impl Dialler {
                     if pulse.ask(Instant::now()) {
                         buffer.clear();
                         put_frame(&mut buffer, &[]);
-                        if let Err(error) = self.write(&mut writer, &buffer).await {
-                            return error;
-                        }
+                        self.write(&mut writer, &buffer).await?;
                     }
                     continue;
                 }
@@ -512,9 +509,7 @@ impl Dialler {
                     put_frame(&mut buffer, &[]);
                 }
                 self.link.sent_bytes.increment(buffer.len() as u64);
-                if let Err(error) = self.write(&mut writer, &buffer).await {
-                    return error;
-                }
+                self.write(&mut writer, &buffer).await?;
             }
         }
     }

@@ -50,9 +50,7 @@ impl Process {
                 rest,
             ))
         };
-        read().ok_or_else(|| RefusedPeer::Garbage {
-            why: "the frame is too short".to_owned(),
-        })
+        read().ok_or_else(|| RefusedPeer::garbage("the frame is too short"))
     }
 }
 
@@ -150,6 +148,11 @@ pub(crate) enum RefusedPeer {
 }
 
 impl RefusedPeer {
+    fn garbage(why: impl std::fmt::Display) -> Self {
+        let why = why.to_string();
+        Self::Garbage { why }
+    }
+
     /// The label in metrics.
     pub(super) fn label(&self) -> &'static str {
         match self {
@@ -251,18 +254,13 @@ impl Introduction {
         frame: &[u8],
         names: &Names,
     ) -> Result<(Handshake, Lane), RefusedPeer> {
-        let garbage = |why: &str| RefusedPeer::Garbage {
-            why: why.to_owned(),
-        };
         let (place, body) = frame
             .split_first()
-            .ok_or_else(|| garbage("the request is empty"))?;
+            .ok_or_else(|| RefusedPeer::garbage("the request is empty"))?;
         let lane = *LANES
             .get(usize::from(*place))
-            .ok_or_else(|| garbage("unknown lane"))?;
-        let theirs = decode_handshake(body).map_err(|error| RefusedPeer::Garbage {
-            why: error.to_string(),
-        })?;
+            .ok_or_else(|| RefusedPeer::garbage("unknown lane"))?;
+        let theirs = decode_handshake(body).map_err(RefusedPeer::garbage)?;
         self.check(&theirs, names).await?;
         tracing::debug!(
             peer = theirs.from.0,
@@ -326,9 +324,7 @@ impl Introduction {
             Some((0, _)) => Err(RefusedPeer::OlderFormat { member: peer }),
             Some((3, body)) => {
                 let (process, body) = Process::read(body)?;
-                let theirs = decode_handshake(body).map_err(|error| RefusedPeer::Garbage {
-                    why: error.to_string(),
-                })?;
+                let theirs = decode_handshake(body).map_err(RefusedPeer::garbage)?;
                 if theirs.from != peer {
                     return Err(RefusedPeer::Unexpected {
                         theirs: theirs.from,
@@ -354,9 +350,7 @@ impl Introduction {
                     words,
                 })
             }
-            _ => Err(RefusedPeer::Garbage {
-                why: "unknown kind of answer".to_owned(),
-            }),
+            _ => Err(RefusedPeer::garbage("unknown kind of answer")),
         }
     }
 
@@ -478,9 +472,7 @@ impl Introduction {
             Ok(Err(error)) => Err(RefusedPeer::Garbage {
                 why: format!("the refusing server cannot record the other's disk: {error}"),
             }),
-            Err(_) => Err(RefusedPeer::Garbage {
-                why: "the refusing server is stopping".to_owned(),
-            }),
+            Err(_) => Err(RefusedPeer::garbage("the refusing server is stopping")),
         }
     }
 }

@@ -19,6 +19,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::frame::{FRAME_BYTES_MAX, read_address, read_hello, write_hello};
 use super::handshake::{Introduction, Process, RefusedPeer};
@@ -54,9 +55,6 @@ pub(crate) fn limit_segments(listener: &std::net::TcpListener) {
 type Intercept = Box<dyn Fn(ReplicaId, PeerMessage) -> Option<PeerMessage> + Send + Sync>;
 
 pub(crate) struct PeerListener {
-    pub(crate) listener: TcpListener,
-    /// Maximum number of handshakes at once; further connections are closed.
-    pub(crate) handshakes_max: usize,
     pub(crate) introduction: Arc<Introduction>,
     /// Receives addresses of peers that the log does not have yet.
     pub(crate) members: watch::Sender<Arc<Known>>,
@@ -68,20 +66,10 @@ pub(crate) struct PeerListener {
     /// Runs the tasks that read peers' messages. Strangers must not take up its thread, so
     /// handshakes stay on the runtime that accepts.
     pub(crate) peering: Handle,
-}
-
-struct Shared {
-    introduction: Arc<Introduction>,
-    members: watch::Sender<Arc<Known>>,
-    tls: Option<Arc<Port>>,
-    inbox: Arc<Inbox>,
-    peers: Arc<Peers>,
-    metrics: Arc<Metrics>,
-    intercept: Intercept,
     /// The connection in use for each peer and lane. A new one replaces it, so that they do not
     /// pile up.
-    readers: Mutex<BTreeMap<(ReplicaId, Lane), AbortHandle>>,
-    logged: Mutex<HashMap<&'static str, Instant>>,
+    pub(crate) readers: Mutex<BTreeMap<(ReplicaId, Lane), AbortHandle>>,
+    pub(crate) logged: Mutex<HashMap<&'static str, Instant>>,
 }
 
 /// Sends small packets at once, and detects peers that vanish silently.
@@ -96,30 +84,13 @@ pub(crate) fn configure(stream: &TcpStream) -> io::Result<()> {
 }
 
 /// Accepts peers until the task is dropped.
-pub(crate) async fn accept_forever(parts: PeerListener) {
-    let PeerListener {
-        listener,
-        handshakes_max,
-        introduction,
-        members,
-        tls,
-        inbox,
-        peers,
-        metrics,
-        intercept,
-        peering,
-    } = parts;
-    let shared = Arc::new(Shared {
-        introduction,
-        members,
-        tls,
-        inbox,
-        peers,
-        metrics,
-        intercept,
-        readers: Mutex::default(),
-        logged: Mutex::default(),
-    });
+///
+/// At most `handshakes_max` handshakes run at once; further connections are closed.
+pub(crate) async fn accept_forever(
+    shared: Arc<PeerListener>,
+    listener: TcpListener,
+    handshakes_max: usize,
+) {
     let handshakes = Arc::new(Semaphore::new(handshakes_max));
     let mut connections = JoinSet::new();
     loop {
@@ -137,7 +108,7 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
             shared.metrics.peer_refused("too_many").increment(1);
             continue;
         };
-        let (shared, peering) = (Arc::clone(&shared), peering.clone());
+        let shared = Arc::clone(&shared);
         connections.spawn(async move {
             let introduced = timeout(HANDSHAKE_TIMEOUT, shared.introduce(stream, address)).await;
             drop(permit);
@@ -177,14 +148,14 @@ pub(crate) async fn accept_forever(parts: PeerListener) {
                 shared.inbox.push(Input::PeerConnected { peer });
             }
             let is_fallback = accepted.is_fallback;
-            let reader = tasks::spawn_on(&peering, Arc::clone(&shared).read(accepted));
-            let _abort_on_drop = AbortOnDrop(reader.abort_handle());
+            let reader = tasks::spawn_on(&shared.peering, Arc::clone(&shared).read(accepted));
+            let mut reader = AbortOnDropHandle::new(reader);
             let before = lock(&shared.readers).insert(place, reader.abort_handle());
             if let Some(before) = before {
                 before.abort();
             }
             tokio::select! {
-                _ = reader => {} // ended, or replaced
+                _ = &mut reader => {} // ended, or replaced
                 // The peer has to reconnect, and then learns why it is refused.
                 () = shared.removed(place.0) => {}
                 () = shared.introduction.levels.above(level) => {}
@@ -231,15 +202,7 @@ fn has_left(error: &io::Error) -> bool {
     )
 }
 
-struct AbortOnDrop(AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-impl Shared {
+impl PeerListener {
     async fn introduce(&self, tcp: TcpStream, address: SocketAddr) -> Option<Accepted> {
         configure(&tcp).ok()?;
         let mut names = Names::default();

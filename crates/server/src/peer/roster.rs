@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use quorate_types::ReplicaId;
 use tokio::sync::watch;
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{Dialler, Introduction, Peers, dial_forever};
 use crate::inbox::Inbox;
@@ -28,17 +28,9 @@ pub(crate) struct Roster {
 
 struct Dialled {
     address: String,
-    tasks: Vec<AbortHandle>,
+    _tasks: Vec<AbortOnDropHandle<()>>,
     /// When to stop dialling, if it was removed.
     until: Option<Instant>,
-}
-
-impl Drop for Dialled {
-    fn drop(&mut self) {
-        for task in &self.tasks {
-            task.abort();
-        }
-    }
 }
 
 /// Adapts the links to the membership until the task is dropped.
@@ -106,12 +98,12 @@ impl Roster {
                     metrics: Arc::clone(&self.metrics),
                     memory: Arc::clone(&self.peers.memory),
                 };
-                tasks::spawn(dial_forever(dialler)).abort_handle()
+                AbortOnDropHandle::new(tasks::spawn(dial_forever(dialler)))
             })
             .collect();
         Dialled {
             address,
-            tasks,
+            _tasks: tasks,
             until: None,
         }
     }

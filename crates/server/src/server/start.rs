@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::TcpListener;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Listeners, RunningServer, StartError};
+use super::{Listeners, RunningServer, StartError, bind};
 use crate::admission::cgroup::cgroup_limit;
 use crate::admission::memory::Memory;
 use crate::admission::{Admission, PROCESSORS};
@@ -54,7 +54,7 @@ use crate::tls::Ports;
 use crate::traces::Traces;
 use crate::warnings::ServerWarnings;
 use crate::zookeeper::{self, ZooKeeperPort};
-use crate::{clock, http, operation_watch, overload, slow_leader, tasks, upkeep};
+use crate::{clock, operation_watch, overload, slow_leader, tasks, upkeep};
 
 const CALLS_MAX: usize = 65_536;
 /// A step that runs this late counts as a stall (protocol, section 2).
@@ -139,17 +139,11 @@ pub(super) fn start(
             },
             connections_max: limits.probes,
             full_at: Arc::default(),
-            metrics: Arc::clone(&replica.metrics),
         }));
     }
     if let Some(port) = api.zookeeper.clone() {
         let address = port.config.listen;
-        let bound = http::limits::listen(address).map_err(|source| StartError::Listen {
-            whom: "ZooKeeper's clients",
-            address,
-            field: "zookeeper.listen",
-            source,
-        })?;
+        let bound = bind("ZooKeeper's clients", "zookeeper.listen", address)?;
         running.zookeeper_address = bound.local_addr().ok();
         // The two ports share the file descriptors.
         limits.clients /= 2;
@@ -162,7 +156,6 @@ pub(super) fn start(
         tls: parts.certificates.client.clone(),
         connections_max: limits.clients,
         full_at: Arc::clone(&replica.metrics.http_full_at),
-        metrics: Arc::clone(&replica.metrics),
         routes: Routes::of_clients(probes, &api, &etcd),
     }));
     let (clients, peers) = (running.client_address, running.peer_address);
@@ -264,8 +257,8 @@ fn assemble(
         levels: Arc::clone(&shared.levels),
         members: membership.clone(),
         data_dir: data_dir.clone(),
-        disks: std::sync::Mutex::default(),
-        certificates: std::sync::Mutex::default(),
+        disks: Mutex::default(),
+        certificates: Mutex::default(),
         tls_rollout: TlsRollout::new(config, booted.has_plaintext_peers),
         origin: std::sync::OnceLock::new(),
     };
@@ -433,9 +426,7 @@ impl Parts {
         handshakes_max: usize,
     ) {
         let (replica, exchange) = (&self.replica, peering.exchange);
-        tasks::spawn(peer::accept_forever(PeerListener {
-            handshakes_max,
-            listener,
+        let port = Arc::new(PeerListener {
             introduction: Arc::clone(&self.introduction),
             members: peering.members,
             tls: self.certificates.peer.clone(),
@@ -444,7 +435,10 @@ impl Parts {
             metrics: Arc::clone(&replica.metrics),
             intercept: Box::new(move |peer, message| exchange.take(peer, message)),
             peering: peering.transport.clone(),
-        }));
+            readers: Mutex::default(),
+            logged: Mutex::default(),
+        });
+        tasks::spawn(peer::accept_forever(port, listener, handshakes_max));
         tasks::spawn(peering.keeper.run_forever(Arc::clone(replica)));
         tasks::spawn_on(
             &peering.transport,
