@@ -16,6 +16,7 @@ use quorate_storage::{RecordFolder, RecordNames, RecordReader};
 use quorate_types::{ReplicaId, WallTime};
 use tokio::sync::{Notify, watch};
 
+use crate::admission::blocking::join;
 use crate::tasks;
 
 /// What readers share with the keeper.
@@ -84,12 +85,5 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&RecordReader) -> T + Send + 'static,
 ) -> T {
     let reader = reader.clone();
-    match tasks::spawn_blocking(move || work(&reader)).await {
-        Ok(done) => done,
-        Err(ended) => match ended.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            // The server stops, and this task with it.
-            Err(_) => std::future::pending().await,
-        },
-    }
+    join(tasks::spawn_blocking(move || work(&reader))).await
 }

@@ -512,12 +512,7 @@ impl ServerConfig {
 }
 
 fn is_loopback(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => ip.is_loopback(),
-        IpAddr::V6(ip) => {
-            ip.is_loopback() || ip.to_ipv4_mapped().is_some_and(|ip| ip.is_loopback())
-        }
-    }
+    ip.to_canonical().is_loopback()
 }
 
 impl ServerConfig {

@@ -130,6 +130,7 @@ fn release_free_pages() {
 
 /// Samples how long committed entries wait to be applied. It sleeps while nothing is applied.
 async fn sample_lag(replica: &ReplicaHandle) {
+    let lag = &replica.calls.admission.memory.lag;
     let mut changes = replica.publisher.changes();
     let (mut trailing, mut is_outrun) = (Trailing::default(), false);
     while is_outrun || changes.changed().await.is_ok() {
@@ -151,12 +152,7 @@ async fn sample_lag(replica: &ReplicaHandle) {
         let is_away = silences.any(|silence| trailing::is_briefly_away(silence, round_trip));
         is_outrun = sends_snapshot || trails || is_away;
         if is_outrun && replica.version().state.overload().mode() == ClusterMode::Degraded {
-            replica
-                .calls
-                .admission
-                .memory
-                .lag
-                .note_outrun(Instant::now());
+            lag.note_outrun(Instant::now());
         }
         let (since, mut applied) = (
             Instant::now(),
@@ -165,12 +161,7 @@ async fn sample_lag(replica: &ReplicaHandle) {
         while crate::witness::refusal(replica).is_none()
             && timeout(LAG_INTERVAL, &mut applied).await.is_err()
         {
-            replica
-                .calls
-                .admission
-                .memory
-                .lag
-                .note_wait(since, Instant::now());
+            lag.note_wait(since, Instant::now());
         }
         sleep(LAG_INTERVAL.saturating_sub(since.elapsed())).await;
     }
@@ -183,10 +174,9 @@ async fn sample_queues(replica: &ReplicaHandle, peers: &Peers) {
         sleep(Duration::from_secs(1)).await;
         let round_trips = peers.round_trips(Instant::now());
         let farthest = round_trips.iter().map(|(_, trip)| trip.least).max();
-        admission.note_round_trip(farthest.unwrap_or_default());
-        replica
-            .contact
-            .note_round_trip(farthest.unwrap_or_default());
+        let farthest = farthest.unwrap_or_default();
+        admission.note_round_trip(farthest);
+        replica.contact.note_round_trip(farthest);
         admission.footprints.update_metric();
         let overload = admission.overload();
         replica.metrics.overloaded.set(u8::from(overload.is_some()));

@@ -13,6 +13,12 @@ pub(crate) mod step;
 pub(crate) mod watchdog;
 pub(crate) mod writer;
 
+use std::thread::{Builder, JoinHandle};
+
+fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> std::io::Result<JoinHandle<()>> {
+    Builder::new().name(name.to_owned()).spawn(work)
+}
+
 /// Gives the calling thread about a quarter of another thread's time when processors are short.
 fn lower_priority() {
     // On Linux this concerns one thread alone. Where it is forbidden, requests only wait longer.

@@ -57,7 +57,7 @@ async fn run_erased(
     join(AbortOnDropHandle::new(task)).await
 }
 
-async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
+pub(crate) async fn join<T>(task: impl Future<Output = Result<T, JoinError>>) -> T {
     match task.await {
         Ok(output) => output,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),

@@ -33,12 +33,10 @@ pub(crate) fn spawn(
     stop: Stop,
 ) -> std::io::Result<(WorkSender, JoinHandle<()>)> {
     let (sender, receiver) = channel();
-    let thread = std::thread::Builder::new()
-        .name("quorate-apply".to_owned())
-        .spawn(move || {
-            let _guard = stop.guard("apply");
-            run(&receiver, &inbox, &metrics, &stop);
-        })?;
+    let thread = super::spawn("quorate-apply", move || {
+        let _guard = stop.guard("apply");
+        run(&receiver, &inbox, &metrics, &stop);
+    })?;
     Ok((sender, thread))
 }
 

@@ -40,14 +40,12 @@ pub(crate) fn spawn(
     let (sender, receiver) = channel();
     let (written, readable) = watch::channel(0);
     let size = state.record().tree().size();
-    let thread = std::thread::Builder::new()
-        .name("quorate-record".to_owned())
-        .spawn(move || {
-            let _guard = stop.guard("record");
-            if let Err(error) = run(folder, size, &receiver, &written) {
-                stop.leave(StopReason::Storage(Arc::new(error)));
-            }
-        })?;
+    let thread = super::spawn("quorate-record", move || {
+        let _guard = stop.guard("record");
+        if let Err(error) = run(folder, size, &receiver, &written) {
+            stop.leave(StopReason::Storage(Arc::new(error)));
+        }
+    })?;
     Ok((Feed(Recorder(sender)), readable, thread))
 }
 

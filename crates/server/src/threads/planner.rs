@@ -16,14 +16,12 @@ pub(crate) type PlanSender = Sender<Box<PlanRequest>>;
 /// does not wait for it.
 pub(crate) fn spawn(inbox: Arc<Inbox>, metrics: Arc<Metrics>) -> std::io::Result<PlanSender> {
     let (sender, requests): (PlanSender, _) = channel();
-    std::thread::Builder::new()
-        .name("quorate-planner".to_owned())
-        .spawn(move || {
-            super::lower_priority();
-            for request in requests {
-                inbox.push(Input::Planned(run(&request, &metrics)));
-            }
-        })?;
+    super::spawn("quorate-planner", move || {
+        super::lower_priority();
+        for request in requests {
+            inbox.push(Input::Planned(run(&request, &metrics)));
+        }
+    })?;
     Ok(sender)
 }
 

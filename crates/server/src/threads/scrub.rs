@@ -44,12 +44,10 @@ pub(crate) struct Scrubber {
 
 pub(crate) fn spawn(scrubber: Scrubber) -> std::io::Result<(Wake, std::thread::JoinHandle<()>)> {
     let (wake, woken) = channel();
-    let thread = std::thread::Builder::new()
-        .name("quorate-scrub".to_owned())
-        .spawn(move || {
-            let _guard = scrubber.stop.guard("scrub");
-            scrubber.run(&woken);
-        })?;
+    let thread = super::spawn("quorate-scrub", move || {
+        let _guard = scrubber.stop.guard("scrub");
+        scrubber.run(&woken);
+    })?;
     Ok((wake, thread))
 }
 

@@ -81,16 +81,14 @@ pub(crate) fn spawn(
     mut worker: SnapshotWorker,
 ) -> std::io::Result<(JobSender, std::thread::JoinHandle<()>)> {
     let (sender, receiver) = channel();
-    let thread = std::thread::Builder::new()
-        .name("quorate-snapshot".to_owned())
-        .spawn(move || {
-            let _guard = worker.stop.guard("snapshot");
-            // Encoding a million groups keeps a processor busy for seconds.
-            super::lower_priority();
-            if let Err(error) = worker.run(&receiver) {
-                worker.stop.leave(StopReason::Storage(Arc::new(error)));
-            }
-        })?;
+    let thread = super::spawn("quorate-snapshot", move || {
+        let _guard = worker.stop.guard("snapshot");
+        // Encoding a million groups keeps a processor busy for seconds.
+        super::lower_priority();
+        if let Err(error) = worker.run(&receiver) {
+            worker.stop.leave(StopReason::Storage(Arc::new(error)));
+        }
+    })?;
     Ok((sender, thread))
 }
 

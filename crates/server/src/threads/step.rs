@@ -101,20 +101,18 @@ impl StepThread {
         peering: Runtime,
         end: oneshot::Receiver<()>,
     ) -> std::io::Result<std::thread::JoinHandle<()>> {
-        std::thread::Builder::new()
-            .name("quorate-step".to_owned())
-            .spawn(move || {
-                let _guard = self.outputs.handles.stop.guard("step");
-                let inbox = Arc::clone(&self.inbox);
-                peering.block_on(async {
-                    if let Err(ended) = tokio::spawn(self.run()).await {
-                        resume_unwind(ended.into_panic());
-                    }
-                    inbox.refuse_all();
-                    // A removed member still sends its last messages.
-                    let _ = end.await;
-                });
-            })
+        super::spawn("quorate-step", move || {
+            let _guard = self.outputs.handles.stop.guard("step");
+            let inbox = Arc::clone(&self.inbox);
+            peering.block_on(async {
+                if let Err(ended) = tokio::spawn(self.run()).await {
+                    resume_unwind(ended.into_panic());
+                }
+                inbox.refuse_all();
+                // A removed member still sends its last messages.
+                let _ = end.await;
+            });
+        })
     }
 
     async fn run(mut self) {
@@ -229,9 +227,7 @@ impl StepThread {
             );
         }
         if disk.is_some() != before.1 {
-            metrics
-                .disk_stalled
-                .set(f64::from(u8::from(disk.is_some())));
+            metrics.disk_stalled.set(u8::from(disk.is_some()));
         }
         match disk {
             Some(lasts) if !before.1 => tracing::warn!(
@@ -266,7 +262,7 @@ impl StepThread {
         metrics.state_agreed_index.set(compared.agreed.0 as f64);
         metrics
             .state_differs
-            .set(f64::from(u8::from(compared.differs.is_some())));
+            .set(u8::from(compared.differs.is_some()));
         if compared.differs != before.differs
             && let Some((other, index)) = compared.differs
         {
@@ -359,12 +355,7 @@ impl OutputSink {
     /// Sends the messages that waited for writes that are now durable. Such messages are sent
     /// nowhere else (docs/internals/consensus.md#raft-driven-from-outside).
     fn release_held(&mut self, through: WriteSeq) {
-        while self
-            .held
-            .front()
-            .is_some_and(|(write, ..)| *write <= through)
-        {
-            let (_, to, message) = self.held.pop_front().expect("just seen");
+        while let Some((_, to, message)) = self.held.pop_front_if(|(write, ..)| *write <= through) {
             self.handles.peers.send(to, message);
         }
     }
@@ -530,12 +521,8 @@ impl OutputSink {
         let RoleView { role, term, leader } = now;
         let metrics = &self.handles.metrics;
         let before = self.handles.role.send_replace(now);
-        metrics
-            .has_leader
-            .set(f64::from(u8::from(leader.is_some())));
-        metrics
-            .is_leader
-            .set(f64::from(u8::from(role == Role::Leader)));
+        metrics.has_leader.set(u8::from(leader.is_some()));
+        metrics.is_leader.set(u8::from(role == Role::Leader));
         metrics.term.set(term.0 as f64);
         if role == Role::Candidate && before.role != Role::Candidate {
             metrics.elections.increment(1);

@@ -99,9 +99,9 @@ pub(crate) fn spawn(
     stalled_after: Duration,
 ) -> std::io::Result<std::thread::JoinHandle<()>> {
     let watched = Arc::downgrade(watched);
-    std::thread::Builder::new()
-        .name("quorate-watchdog".to_owned())
-        .spawn(move || run(&watched, &inbox, &metrics, stalled_after))
+    super::spawn("quorate-watchdog", move || {
+        run(&watched, &inbox, &metrics, stalled_after)
+    })
 }
 
 fn run(watched: &Weak<Watched>, inbox: &Inbox, metrics: &Metrics, stalled_after: Duration) {

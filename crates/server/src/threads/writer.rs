@@ -30,14 +30,12 @@ pub(crate) fn spawn(
     stop: Stop,
 ) -> std::io::Result<(WriteSender, std::thread::JoinHandle<()>)> {
     let (sender, receiver) = channel();
-    let thread = std::thread::Builder::new()
-        .name("quorate-writer".to_owned())
-        .spawn(move || {
-            let _guard = stop.guard("log writer");
-            if let Err(error) = run(log, &receiver, &inbox, &metrics, &watched) {
-                stop.leave(StopReason::Storage(Arc::new(error)));
-            }
-        })?;
+    let thread = super::spawn("quorate-writer", move || {
+        let _guard = stop.guard("log writer");
+        if let Err(error) = run(log, &receiver, &inbox, &metrics, &watched) {
+            stop.leave(StopReason::Storage(Arc::new(error)));
+        }
+    })?;
     Ok((sender, thread))
 }
 
