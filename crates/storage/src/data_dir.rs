@@ -28,7 +28,7 @@ use crate::bytes::Reader;
 use crate::disk::{Disk, DiskFile, OsDisk, has_left, is_gone, read_durable};
 use crate::log::{FileLog, LogOptions};
 use crate::log_store::Recovered;
-use crate::marks::{self, Mark};
+use crate::marks;
 use crate::snapshot_store::SnapshotStore;
 use crate::volume::belongs_to_volume;
 
@@ -140,13 +140,7 @@ impl DataDir {
         };
         dir.clear_unfinished()?;
         // Before the identity, which then proves that there was a log.
-        FileLog::open(
-            dir.log_disk()?,
-            LogOptions {
-                preallocate_bytes: 0,
-                ..LogOptions::default()
-            },
-        )?;
+        open_unallocated(dir.log_disk()?)?;
         dir.snapshot_disk()?;
         let mut body = Vec::new();
         for field in [identity.cluster.0, identity.member.0, identity.disk] {
@@ -195,13 +189,7 @@ impl DataDir {
         {
             return Ok(());
         }
-        let (log, found) = FileLog::open(
-            log,
-            LogOptions {
-                preallocate_bytes: 0,
-                ..LogOptions::default()
-            },
-        )?;
+        let (log, found) = open_unallocated(log)?;
         if found == Recovered::default() && log.is_untouched() {
             Ok(())
         } else {
@@ -370,7 +358,7 @@ impl DataDir {
     /// # Errors
     /// [`StorageError`]: the mark may be missing; stop the member all the same.
     pub fn mark_removed(&mut self, epoch: ConfigEpoch) -> Result<(), StorageError> {
-        marks::set(&self.disk, Mark::Removed(epoch))
+        marks::set(&self.disk, marks::REMOVED, epoch.0)
     }
 
     /// Marks the directory as that of a member whose state differed from the others' after an
@@ -379,7 +367,7 @@ impl DataDir {
     /// # Errors
     /// [`StorageError`]: the mark may be missing; stop the member all the same.
     pub fn mark_differs(&mut self, index: LogIndex) -> Result<(), StorageError> {
-        marks::set(&self.disk, Mark::Differs(index))
+        marks::set(&self.disk, marks::DIFFERS, index.0)
     }
 
     /// Records that a new cluster was made from this state as of an entry, so that the directory
@@ -388,7 +376,7 @@ impl DataDir {
     /// # Errors
     /// [`StorageError`]: the mark may be missing; make sure that the member is not started.
     pub fn mark_recovered(&mut self, index: LogIndex) -> Result<(), StorageError> {
-        marks::set(&self.disk, Mark::Recovered(index))
+        marks::set(&self.disk, marks::RECOVERED, index.0)
     }
 
     /// Forgets the disk id of a removed member.
@@ -403,6 +391,14 @@ impl DataDir {
         }
         Ok(())
     }
+}
+
+fn open_unallocated(disk: OsDisk) -> Result<(FileLog<OsDisk>, Recovered), StorageError> {
+    let options = LogOptions {
+        preallocate_bytes: 0,
+        ..LogOptions::default()
+    };
+    FileLog::open(disk, options)
 }
 
 fn lock_dir(path: &Path, create: bool) -> Result<(OsDisk, File), StorageError> {

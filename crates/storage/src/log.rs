@@ -477,12 +477,11 @@ impl<D: Disk> FileLog<D> {
     /// repeats their votes, purges and truncations.
     fn remove_obsolete(&mut self) -> Result<(), StorageError> {
         self.reader.bookmarks().note_purged(self.durable.purged.0);
-        while self
+        let purged = self.durable.purged.0;
+        while let Some(closed) = self
             .closed
-            .front()
-            .is_some_and(|closed| closed.index_max <= self.durable.purged.0)
+            .pop_front_if(|closed| closed.index_max <= purged)
         {
-            let closed = self.closed.pop_front().expect("just seen");
             self.reader.needed().retain(|it| *it != closed.segment);
             let name = segment::file_name(closed.segment);
             match self.disk.remove(&name) {

@@ -15,30 +15,19 @@ use crate::disk::OsDisk;
 
 const FORMAT: u32 = 1;
 
-/// Why the directory's member must not return under its id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mark {
-    /// This version of the membership, or an earlier one, removed the member, so its votes and
-    /// entries no longer count.
-    Removed(ConfigEpoch),
-    /// After this entry the member's state differed from the others'. It would give wrong answers
-    /// until the next comparison.
-    Differs(LogIndex),
-    /// A new cluster was made from its state as of this entry.
-    Recovered(LogIndex),
-}
+/// Why the directory's member must not return under its id: a file, and the file's magic bytes.
+type Mark = (&'static str, &'static [u8; 8]);
 
-/// Each mark's file, and the file's magic bytes.
-const REMOVED: (&str, &[u8; 8]) = ("removed", b"quorgone");
-const DIFFERS: (&str, &[u8; 8]) = ("differs", b"quordiff");
-const RECOVERED: (&str, &[u8; 8]) = ("recovered", b"quorsave");
+/// This version of the membership, or an earlier one, removed the member, so its votes and
+/// entries no longer count.
+pub(crate) const REMOVED: Mark = ("removed", b"quorgone");
+/// After this entry the member's state differed from the others'. It would give wrong answers
+/// until the next comparison.
+pub(crate) const DIFFERS: Mark = ("differs", b"quordiff");
+/// A new cluster was made from its state as of this entry.
+pub(crate) const RECOVERED: Mark = ("recovered", b"quorsave");
 
-pub(crate) fn set(disk: &OsDisk, mark: Mark) -> Result<(), StorageError> {
-    let ((file, magic), number) = match mark {
-        Mark::Removed(epoch) => (REMOVED, epoch.0),
-        Mark::Differs(index) => (DIFFERS, index.0),
-        Mark::Recovered(index) => (RECOVERED, index.0),
-    };
+pub(crate) fn set(disk: &OsDisk, (file, magic): Mark, number: u64) -> Result<(), StorageError> {
     write_small(disk, file, magic, FORMAT, &number.to_le_bytes())
 }
 
@@ -68,7 +57,7 @@ pub(crate) fn check(path: &Path, disk: &OsDisk) -> Result<(), StorageError> {
     Ok(())
 }
 
-fn read(disk: &OsDisk, (file, magic): (&str, &[u8; 8])) -> Result<Option<u64>, StorageError> {
+fn read(disk: &OsDisk, (file, magic): Mark) -> Result<Option<u64>, StorageError> {
     let Some((_, body)) = read_small(disk, file, magic, FORMAT)? else {
         return Ok(None);
     };

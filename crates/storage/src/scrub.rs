@@ -41,10 +41,7 @@ pub enum Damage {
 /// # Errors
 /// [`StorageError`]: it cannot be read.
 pub fn newest_snapshot(snapshots: &impl Disk) -> Result<Option<SnapshotMeta>, StorageError> {
-    let names =
-        (snapshots.list()).map_err(|e| StorageError::io("list", "snapshot directory", e))?;
-    let metas = names.iter().map(|name| snapshot_store::parse_name(name));
-    Ok(metas.flatten().max())
+    Ok(snapshot_store::list_metas(snapshots)?.pop())
 }
 
 /// One pass over all files.
@@ -80,17 +77,15 @@ impl<D: Disk> Scrub<D> {
     /// # Errors
     /// [`StorageError`]: a directory cannot be read.
     pub fn begin(log: D, snapshots: D) -> Result<Self, StorageError> {
-        let list = |disk: &D, what| disk.list().map_err(|e| StorageError::io("list", what, e));
-        let mut segments: Vec<u64> = list(&log, "log directory")?
+        let names = log
+            .list()
+            .map_err(|e| StorageError::io("list", "log directory", e))?;
+        let mut segments: Vec<u64> = names
             .iter()
             .filter_map(|name| segment::parse_name(name))
             .collect();
         segments.sort_unstable();
-        let mut metas: Vec<SnapshotMeta> = list(&snapshots, "snapshot directory")?
-            .iter()
-            .filter_map(|name| snapshot_store::parse_name(name))
-            .collect();
-        metas.sort_unstable();
+        let metas = snapshot_store::list_metas(&snapshots)?;
         let newest = metas.last().copied();
         let snapshot = |meta| Item::Snapshot {
             meta,

@@ -57,8 +57,7 @@ impl<D: Disk> SnapshotStore<D> {
             if (name.starts_with("snap-") && name.ends_with(".tmp"))
                 || name.starts_with("incoming-")
             {
-                disk.remove(&name)
-                    .map_err(|e| StorageError::io("remove", &name, e))?;
+                remove(&disk, &name)?;
             }
         }
         // If an earlier process died right after a rename, the name may be only in the cache. The
@@ -136,10 +135,7 @@ impl<D: Disk> SnapshotStore<D> {
             .map_err(|e| StorageError::sync("snapshot directory", e))?;
         let kept = self.metas()?;
         for meta in kept.iter().rev().skip(KEPT) {
-            let old = file_name(*meta);
-            self.disk
-                .remove(&old)
-                .map_err(|e| StorageError::io("remove", &old, e))?;
+            remove(&self.disk, &file_name(*meta))?;
         }
         Ok(())
     }
@@ -149,12 +145,7 @@ impl<D: Disk> SnapshotStore<D> {
     /// # Errors
     /// [`StorageError`]: stop the process.
     pub fn metas(&self) -> Result<Vec<SnapshotMeta>, StorageError> {
-        let mut metas: Vec<_> = list(&self.disk)?
-            .iter()
-            .filter_map(|name| parse_name(name))
-            .collect();
-        metas.sort_unstable();
-        Ok(metas)
+        list_metas(&self.disk)
     }
 
     /// Loads and checks the newest snapshot.
@@ -228,10 +219,7 @@ impl<D: Disk> SnapshotStore<D> {
         if !metas.contains(&meta) || metas.last() == Some(&meta) {
             return Ok(());
         }
-        let name = file_name(meta);
-        self.disk
-            .remove(&name)
-            .map_err(|e| StorageError::io("remove", &name, e))
+        remove(&self.disk, &file_name(meta))
     }
 
     /// Loads and checks one snapshot.
@@ -295,10 +283,7 @@ impl<D: Disk> SnapshotStore<D> {
     fn open_file(&self, meta: SnapshotMeta) -> Result<D::File, StorageError> {
         let name = file_name(meta);
         self.disk.open(&name).map_err(|error| match error.kind() {
-            std::io::ErrorKind::NotFound => StorageError::SnapshotUnknown {
-                index: meta.index,
-                term: meta.term,
-            },
+            std::io::ErrorKind::NotFound => unknown(meta),
             _ => StorageError::io("open", &name, error),
         })
     }
@@ -349,10 +334,7 @@ impl<D: Disk> SnapshotStore<D> {
             .incoming
             .as_mut()
             .filter(|incoming| incoming.meta == meta)
-            .ok_or(StorageError::SnapshotUnknown {
-                index: meta.index,
-                term: meta.term,
-            })?;
+            .ok_or_else(|| unknown(meta))?;
         if offset != incoming.received {
             return Err(StorageError::IncomingOutOfOrder {
                 expected: incoming.received,
@@ -413,10 +395,7 @@ impl<D: Disk> SnapshotStore<D> {
     ) -> Result<T, StorageError> {
         self.check_usable()?;
         let Some(mut incoming) = self.incoming.take_if(|incoming| incoming.meta == meta) else {
-            return Err(StorageError::SnapshotUnknown {
-                index: meta.index,
-                term: meta.term,
-            });
+            return Err(unknown(meta));
         };
         let aside = incoming_name(meta);
         // Read it back, to check what was written.
@@ -428,9 +407,7 @@ impl<D: Disk> SnapshotStore<D> {
             bad => self.error_of(bad, &aside),
         });
         if result.is_err() {
-            self.disk
-                .remove(&aside)
-                .map_err(|e| StorageError::io("remove", &aside, e))?;
+            remove(&self.disk, &aside)?;
             return result;
         }
         let published = self.publish(&mut incoming.file, &aside, &file_name(meta));
@@ -446,10 +423,7 @@ impl<D: Disk> SnapshotStore<D> {
         let Some(incoming) = self.incoming.take() else {
             return Ok(());
         };
-        let name = incoming_name(incoming.meta);
-        self.disk
-            .remove(&name)
-            .map_err(|e| StorageError::io("remove", &name, e))
+        remove(&self.disk, &incoming_name(incoming.meta))
     }
 
     fn check_usable(&self) -> Result<(), StorageError> {
@@ -474,6 +448,22 @@ fn read_all(from: &mut dyn Read) -> Vec<u8> {
     // `unpack` reports a snapshot that cannot be read to its end.
     from.read_to_end(&mut bytes).ok();
     bytes
+}
+
+fn unknown(SnapshotMeta { index, term }: SnapshotMeta) -> StorageError {
+    StorageError::SnapshotUnknown { index, term }
+}
+
+fn remove(disk: &impl Disk, name: &str) -> Result<(), StorageError> {
+    disk.remove(name)
+        .map_err(|e| StorageError::io("remove", name, e))
+}
+
+/// The stored snapshots, oldest first.
+pub(crate) fn list_metas(disk: &impl Disk) -> Result<Vec<SnapshotMeta>, StorageError> {
+    let mut metas = Vec::from_iter(list(disk)?.iter().filter_map(|name| parse_name(name)));
+    metas.sort_unstable();
+    Ok(metas)
 }
 
 fn list<D: Disk>(disk: &D) -> Result<Vec<String>, StorageError> {
