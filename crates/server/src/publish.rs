@@ -20,8 +20,7 @@ use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
 
 use self::deltas::{Delta, Source};
-use crate::lock;
-use crate::tasks;
+use crate::{lock, tasks};
 
 pub(crate) mod deltas;
 pub(crate) mod node_hub;

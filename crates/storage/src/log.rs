@@ -478,10 +478,7 @@ impl<D: Disk> FileLog<D> {
     fn remove_obsolete(&mut self) -> Result<(), StorageError> {
         self.reader.bookmarks().note_purged(self.durable.purged.0);
         let purged = self.durable.purged.0;
-        while let Some(closed) = self
-            .closed
-            .pop_front_if(|closed| closed.index_max <= purged)
-        {
+        while let Some(closed) = self.closed.pop_front_if(|old| old.index_max <= purged) {
             self.reader.needed().retain(|it| *it != closed.segment);
             let name = segment::file_name(closed.segment);
             match self.disk.remove(&name) {

@@ -16,8 +16,7 @@ use std::time::{Duration, Instant};
 use futures_util::task::AtomicWaker;
 use tokio::sync::Notify;
 
-use crate::lock;
-use crate::tasks;
+use crate::{lock, tasks};
 
 /// The time slice of each thread.
 const SLICE_US: u64 = 3_000;

@@ -100,7 +100,7 @@ pub(crate) fn spawn(
 ) -> std::io::Result<std::thread::JoinHandle<()>> {
     let watched = Arc::downgrade(watched);
     super::spawn("quorate-watchdog", move || {
-        run(&watched, &inbox, &metrics, stalled_after)
+        run(&watched, &inbox, &metrics, stalled_after);
     })
 }
 
