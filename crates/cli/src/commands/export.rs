@@ -13,7 +13,6 @@ use serde_json::json;
 use super::import::zookeeper::{in_use, list_all};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
-use crate::output::{self, Format};
 
 const STEPS: &str = "\
 Steps (docs/guides/zookeeper.md#going-back):
@@ -72,15 +71,12 @@ impl ExportArgs {
             file.persist(&path).map(drop).map_err(|error| error.error)
         };
         write().with_context(|| format!("write `{}`", path.display()))?;
-        match context.format() {
-            Format::Json => output::json(&json!({ "znodes": znodes.len(), "file": path }))?,
-            Format::Table => output::line(format!(
-                "wrote {} znodes to `{}`, all as persistent ones; see --help for the next steps",
-                znodes.len(),
-                path.display()
-            ))?,
-        }
-        Ok(0)
+        let said = format!(
+            "wrote {} znodes to `{}`, all as persistent ones; see --help for the next steps",
+            znodes.len(),
+            path.display()
+        );
+        context.done(&json!({ "znodes": znodes.len(), "file": path }), &said)
     }
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct StatusArgs {
 }
 
 /// A server's answer, or why there is none.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct Asked {
     endpoint: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,19 +90,16 @@ impl StatusArgs {
         }
         let servers = asked?;
         let verdict = health::judge(context, &servers, self.only_endpoints).await?;
-        match context.format() {
-            Format::Json => output::json(&Status {
-                verdict,
-                cluster_identity: identity(&servers),
-                feature_level: best(&servers).map(|best| Level::of(best, statuses(&servers))),
-                servers,
-            })?,
-            Format::Table => {
-                output::line(verdict.line())?;
-                print(&servers)?;
-            }
-        }
-        Ok(0)
+        let status = Status {
+            verdict,
+            cluster_identity: identity(&servers),
+            feature_level: best(&servers).map(|best| Level::of(best, statuses(&servers))),
+            servers,
+        };
+        context.print(&status, |status| {
+            output::line(status.verdict.line())?;
+            print(&status.servers)
+        })
     }
 }
 
@@ -284,13 +281,8 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
     let (_, answer) = answers.pop().expect("one endpoint, one answer");
     let mut asked = Asked {
         endpoint,
-        status: None,
-        cluster_identity: None,
-        error: None,
-        warnings: Vec::new(),
-        zookeeper: None,
-        lacks_warnings: false,
         is_foreign: matches!(&answer, Err(it) if it.api_kind() == Some(ApiErrorKind::OtherCluster)),
+        ..Asked::default()
     };
     match answer {
         Ok(status) => {

@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::flags::Careful;
 use crate::input::{List, words};
-use crate::output::{self, Format};
+use crate::output;
 
 /// One log entry holds about this much, unless a znode is larger.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -146,22 +146,22 @@ impl ZooKeeperArgs {
             0 => String::new(),
             _ => format!(" in place of Quorate's {replaced}"),
         };
-        match (context.format(), self.careful.dry_run) {
-            (Format::Json, _) => output::json(&Imported {
-                znodes,
-                bytes,
-                ephemeral,
-                replaced,
-                is_verified: !self.careful.dry_run,
-            })?,
-            (Format::Table, true) => output::line(format!(
+        let said = match self.careful.dry_run {
+            true => format!(
                 "{znodes} znodes can be copied{replacing}; {ephemeral} ephemeral ones must end first; nothing was written"
-            ))?,
-            (Format::Table, false) => output::line(format!(
+            ),
+            false => format!(
                 "copied and verified {znodes} znodes{replacing}; start the applications with Quorate's addresses"
-            ))?,
-        }
-        Ok(0)
+            ),
+        };
+        let imported = Imported {
+            znodes,
+            bytes,
+            ephemeral,
+            replaced,
+            is_verified: !self.careful.dry_run,
+        };
+        context.done(&imported, &said)
     }
 
     /// Returns how many znodes the import deletes.
