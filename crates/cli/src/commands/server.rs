@@ -18,7 +18,7 @@ use crate::signals::StopSignals;
 use crate::{input, output};
 use slips::{Findings, Origin};
 
-mod join;
+pub(super) mod join;
 mod slips;
 
 #[derive(Clone, Debug, clap::Args)]

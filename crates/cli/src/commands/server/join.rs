@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_client::api::{MemberChange, MemberUpdate, ServerStatus};
+use quorate_client::api::{MemberChange, MemberUpdate, ServerMember, ServerStatus};
 use quorate_client::{Client, ClientIdentity, ClientOptions, ClientTls, ErrorKind};
 use quorate_server::config::InitialMember;
 use quorate_server::{Joined, ServerConfig};
@@ -82,16 +82,7 @@ pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Re
                 .into());
         }
     };
-    let members: Vec<InitialMember> = status
-        .members
-        .iter()
-        .map(|member| InitialMember {
-            id: member.id,
-            name: member.name.clone(),
-            peer_address: member.peer_address.clone(),
-            client_address: member.client_address.clone(),
-        })
-        .collect();
+    let members = initial_members(&status.members);
     if let Some(before) = before {
         return Ok(Joined {
             cluster: before.cluster,
@@ -127,6 +118,15 @@ pub(super) async fn join(config: &ServerConfig, context: &Context) -> anyhow::Re
     })
 }
 
+pub(crate) fn initial_members(members: &[ServerMember]) -> Vec<InitialMember> {
+    Vec::from_iter(members.iter().map(|member| InitialMember {
+        id: member.id,
+        name: member.name.clone(),
+        peer_address: member.peer_address.clone(),
+        client_address: member.client_address.clone(),
+    }))
+}
+
 /// The status with the newest membership. A server that lags may list this server's name with a
 /// former id, which would be stored for good.
 async fn newest(client: &Client, first: ServerStatus) -> ServerStatus {
@@ -139,10 +139,7 @@ async fn newest(client: &Client, first: ServerStatus) -> ServerStatus {
 }
 
 /// This server's entry: by its id, by its name, or the only one without a name.
-fn own<'a>(
-    config: &ServerConfig,
-    status: &'a ServerStatus,
-) -> anyhow::Result<&'a quorate_client::api::ServerMember> {
+fn own<'a>(config: &ServerConfig, status: &'a ServerStatus) -> anyhow::Result<&'a ServerMember> {
     let members = || status.members.iter();
     let found = match config.id {
         Some(id) => members().find(|member| member.id == id),

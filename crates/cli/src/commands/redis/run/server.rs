@@ -8,12 +8,12 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_client::Client;
 use quorate_client::api::{LearnerStanding, MemberChange, NewMember, ServerStatus};
-use quorate_server::config::InitialMember;
 use quorate_server::{Joined, Listeners, RunningServer, Server, ServerConfig, identity_in};
 use quorate_types::LogIndex;
 use tokio::time::{sleep, timeout};
 
 use super::Warnings;
+use crate::commands::server::join::initial_members;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
@@ -176,12 +176,7 @@ impl EmbeddedServer {
             cluster: status.cluster,
             epoch: status.cluster_epoch,
             id: own.context("the cluster has not added this host")?.id,
-            members: Vec::from_iter(members.into_iter().map(|member| InitialMember {
-                id: member.id,
-                name: member.name,
-                peer_address: member.peer_address,
-                client_address: member.client_address,
-            })),
+            members: initial_members(&members),
         })
     }
 }
