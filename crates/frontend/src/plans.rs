@@ -10,6 +10,7 @@ use quorate_client::{
 };
 
 use crate::exit::{Code, Failure};
+use crate::output;
 
 /// How many groups to ask for at the same time.
 const ASKED_AT_ONCE: usize = 64;
@@ -198,16 +199,9 @@ pub async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<()> 
 
 fn warn<'a>(nodes: impl Iterator<Item = &'a NodeName>, what: &str, way_out: &str) {
     let nodes: Vec<_> = nodes.map(NodeName::as_str).collect();
-    let more = if nodes.len() > 5 {
-        format!(" and {} more", nodes.len() - 5)
-    } else {
-        String::new()
-    };
     if !nodes.is_empty() {
-        crate::output::note(format!(
-            "warning: {what}: {}{more}; {way_out}",
-            nodes[..nodes.len().min(5)].join(", ")
-        ));
+        let nodes = output::some_of(&nodes, nodes.len());
+        output::note(format!("warning: {what}: {nodes}; {way_out}"));
     }
 }
 

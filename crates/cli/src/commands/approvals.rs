@@ -1,6 +1,6 @@
 //! `quorate approvals`: changes that wait until others approve them.
 
-use quorate_client::api::{ApprovalRule, ChangeList, Decided, Decision, Override, WaitingChange};
+use quorate_client::api::{ApprovalRule, ChangeList, Decision, Override, WaitingChange};
 use quorate_types::ChangeNumber;
 
 use super::access::needed;
@@ -53,6 +53,7 @@ enum Verb {
 impl ApprovalsArgs {
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let client = context.client()?;
+        let decide = |number, decision| client.decide_change(ChangeNumber(number), decision);
         match &self.verb {
             Verb::List => context.print(&client.list_changes().await?, print_list),
             Verb::Show { number } => {
@@ -60,8 +61,7 @@ impl ApprovalsArgs {
                 show(context, find(&changes, *number)?)
             }
             Verb::Approve { number } => {
-                let id = ChangeNumber(*number);
-                let decided = client.decide_change(id, Decision::Approve).await?;
+                let decided = decide(*number, Decision::Approve).await?;
                 let said = match decided.missing {
                     0 => format!("change {number} is approved and made"),
                     missing => format!("approved; change {number} needs {missing} more"),
@@ -77,8 +77,7 @@ impl ApprovalsArgs {
                 if !context.proceeds(careful.unasked(), action).await? {
                     return Ok(0);
                 }
-                let id = ChangeNumber(*number);
-                let decided = client.decide_change(id, Decision::Reject).await?;
+                let decided = decide(*number, Decision::Reject).await?;
                 context.done(&decided, &format!("change {number} is dropped"))
             }
             Verb::Override {
@@ -93,10 +92,7 @@ impl ApprovalsArgs {
                     return Ok(0);
                 }
                 let reason = reason.clone();
-                let decision = Decision::Override { reason };
-                let decided: Decided = client
-                    .decide_change(ChangeNumber(*number), decision)
-                    .await?;
+                let decided = decide(*number, Decision::Override { reason }).await?;
                 context.done(&decided, &format!("change {number} is made: {what}"))
             }
         }

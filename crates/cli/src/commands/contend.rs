@@ -221,10 +221,8 @@ impl ContendArgs {
         let name: NodeName = match &self.name {
             Some(name) => node_name(name)?,
             None => {
-                let host = rustix::system::uname()
-                    .nodename()
-                    .to_string_lossy()
-                    .into_owned();
+                let system = rustix::system::uname();
+                let host = system.nodename().to_string_lossy();
                 node_name(&format!("{host}-{}", std::process::id()))?
             }
         };

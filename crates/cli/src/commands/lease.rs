@@ -151,9 +151,7 @@ async fn revoke(context: &Context, kv: &Kv, lease: i64, careful: Careful) -> any
     // A server that is short of memory refuses to list many keys, but still revokes.
     let shows_count = careful.dry_run || careful.asks();
     let found = kv.lease_time_to_live(lease, shows_count).await?;
-    if found.ttl < 0 {
-        return Err(gone(lease));
-    }
+    anyhow::ensure!(found.ttl >= 0, gone(lease));
     let many = i64::try_from(found.keys.len()).unwrap_or(i64::MAX);
     let keys = count_of(many, "key");
     let action = async { Ok(format!("revoke lease {lease:x} and delete its {keys}")) };
@@ -216,15 +214,8 @@ fn may_be_tried(error: &quorate_client::Error) -> bool {
 
 async fn ttl(context: &Context, kv: &Kv, lease: i64, keys: Option<Encoding>) -> anyhow::Result<u8> {
     let found = kv.lease_time_to_live(lease, keys.is_some()).await?;
-    if found.ttl < 0 {
-        return Err(gone(lease));
-    }
-    let pb::LeaseTimeToLiveResponse {
-        ttl,
-        granted_ttl,
-        keys: mut attached,
-        ..
-    } = found;
+    anyhow::ensure!(found.ttl >= 0, gone(lease));
+    let (ttl, granted_ttl, mut attached) = (found.ttl, found.granted_ttl, found.keys);
     // etcd returns them in no order.
     attached.sort();
     let named = |encoding: Encoding| {

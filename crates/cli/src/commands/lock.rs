@@ -4,7 +4,6 @@
 //! that name. As in `contend`, a separate process (`guard`) stops COMMAND before the session's
 //! lease ends.
 
-use std::future::Future;
 use std::time::Duration;
 
 use quorate_agent::guard::{self, End, Margins};
@@ -303,12 +302,10 @@ async fn key_end(kv: &Kv, lock: &Lock) -> Failure {
             },
             Err(error) => Some(error),
         };
-        let passing = match &ended {
-            Some(error) if error.kv_fault() == Some(KvFault::Compacted) => true,
-            Some(error) => *error.kind() == ErrorKind::Retry,
-            None => return lost("its key was deleted"),
+        let Some(error) = ended else {
+            return lost("its key was deleted");
         };
-        if let Some(error) = ended.filter(|_| !passing) {
+        if error.kv_fault() != Some(KvFault::Compacted) && *error.kind() != ErrorKind::Retry {
             return lost(&format!("its key cannot be watched: {error}"));
         }
         // History was compacted, or no server could watch: does the key still exist?

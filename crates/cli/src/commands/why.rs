@@ -1,7 +1,7 @@
 //! `quorate why GROUP`: why this node leads, and why the others do not.
 
-use quorate_client::GroupName;
 use quorate_client::api::{Explanation, Phase};
+use quorate_client::{GroupName, NodeName};
 use serde::Serialize;
 
 use super::audit;
@@ -51,10 +51,7 @@ fn print_recorded(group: &GroupName, recorded: &[audit::Line]) -> anyhow::Result
 
 fn print(why: &Explanation) -> anyhow::Result<()> {
     let state = &why.state;
-    let holder = state
-        .node
-        .as_ref()
-        .map_or_else(|| "nobody".to_owned(), ToString::to_string);
+    let holder = state.node.as_ref().map_or("nobody", NodeName::as_str);
     output::line(format!(
         "{}: {}, {holder} (tenure {}, token {})",
         state.name,

@@ -180,10 +180,8 @@ pub(super) async fn export(context: &Context, path: &Path, from: u64) -> anyhow:
         path,
         &Head::new(&note, &tree, &fetch_history(&client).await?),
     )?;
-    read_range(&client, from..checkpoint.size, None, |_, item| {
-        export.append(&mut tree, item)
-    })
-    .await?;
+    let append = |_, item: &[u8]| export.append(&mut tree, item);
+    read_range(&client, from..checkpoint.size, append).await?;
     check_root(&checkpoint, &tree)?;
     export.finish()?;
     let saved = serde_json::json!({ "file": path, "from": from, "items": checkpoint.size });

@@ -36,15 +36,11 @@ pub(super) struct Trust(BTreeMap<PublicKey, TrustedKey>);
 
 impl Trust {
     fn new(keys: &ProofKeys, history: &KeyHistory) -> Self {
-        let keys = keys.keys.iter().map(|(member, key)| {
-            (
-                *key,
-                TrustedKey {
-                    member: *member,
-                    is_retired: false,
-                },
-            )
-        });
+        let active = |member| TrustedKey {
+            member,
+            is_retired: false,
+        };
+        let keys = keys.keys.iter().map(|(id, key)| (*key, active(*id)));
         let mut trust = Self(keys.collect());
         let current = trust.clone();
         trust.extend(history);

@@ -37,14 +37,13 @@ enum Form {
     Visible,
 }
 
-/// Reads all items in a range as they are sealed, or those about a subject.
+/// Reads all items in a range as they are sealed.
 pub(super) async fn read_range(
     client: &Client,
     range: Range<u64>,
-    about: Option<&Subject>,
     each: impl FnMut(u64, &[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    read_items(client, Form::Sealed, range, about, each).await
+    read_items(client, Form::Sealed, range, None, each).await
 }
 
 async fn read_items(

@@ -114,7 +114,7 @@ impl VerifyArgs {
                     tree.add(hash_of(item));
                     Ok(())
                 };
-                read_range(&client, from..checkpoint.size, None, add).await?;
+                read_range(&client, from..checkpoint.size, add).await?;
                 check_root(&checkpoint, &tree)?;
                 (note, None, Proven::From(from))
             }

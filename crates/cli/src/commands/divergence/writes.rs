@@ -40,12 +40,8 @@ pub(super) fn first_held(divergence: &Divergence, listing: Listing) -> String {
         let commands = write
             .changes
             .iter()
-            .map(|it| Vec::from_iter(it.command.iter().map(|word| word.text())).join(" "));
-        let text: String = Vec::from_iter(commands)
-            .join("; ")
-            .chars()
-            .take(COMMAND_CHARS_MAX)
-            .collect();
+            .map(|it| output::join(it.command.iter().map(|word| word.text()), " "));
+        let text = String::from_iter(output::join(commands, "; ").chars().take(COMMAND_CHARS_MAX));
         let reason = if verdict.reason.is_empty() {
             "no merge has finished"
         } else {

@@ -102,20 +102,15 @@ impl WaitArgs {
                 }
             }
         });
-        match waited.await {
-            Ok(state) => {
-                let state = state?;
-                context.done(&state, &describe(&state))
-            }
-            Err(_) => {
-                let message = format!(
-                    "wait for group `{name}`: timed out after {}",
-                    human(context.timeout())
-                );
-                let hint = format!("`quorate why {name}` shows the reason; --timeout waits longer");
-                Err(Failure::new(Code::Failed, message).with_hint(hint).into())
-            }
-        }
+        let state = waited.await.map_err(|_| {
+            let message = format!(
+                "wait for group `{name}`: timed out after {}",
+                human(context.timeout())
+            );
+            let hint = format!("`quorate why {name}` shows the reason; --timeout waits longer");
+            Failure::new(Code::Failed, message).with_hint(hint)
+        })??;
+        context.done(&state, &describe(&state))
     }
 }
 
@@ -285,10 +280,7 @@ impl TransferArgs {
                 "note: the same node leads again; `quorate why {name}` shows the reason"
             ));
         }
-        let from = moved
-            .from
-            .as_ref()
-            .map_or_else(|| "nobody".to_owned(), ToString::to_string);
+        let from = moved.from.as_ref().map_or("nobody", NodeName::as_str);
         let sentence = format!(
             "group `{name}`: {from} -> {}, tenure {}, without a holder for {}",
             moved.to,

@@ -69,11 +69,9 @@ impl Script {
                 Some("then") => &mut script.then,
                 Some(_) => &mut script.otherwise,
                 None => {
-                    let failure =
-                        Failure::usage(format!("`{line}` is not below an if, then or else"));
-                    return Err(failure
-                        .with_hint("`quorate kv txn --help` shows an example")
-                        .into());
+                    return Err(malformed(format!(
+                        "`{line}` is not below an if, then or else"
+                    )));
                 }
             };
             if !statement.is_empty() {
@@ -94,13 +92,15 @@ impl Script {
             failure: operations(&self.otherwise)?,
         };
         if request.success.is_empty() && request.failure.is_empty() && request.compare.is_empty() {
-            let failure = Failure::usage("the transaction is empty");
-            return Err(failure
-                .with_hint("`quorate kv txn --help` shows an example")
-                .into());
+            return Err(malformed("the transaction is empty"));
         }
         Ok(request)
     }
+}
+
+fn malformed(why: impl Into<String>) -> anyhow::Error {
+    let hint = "`quorate kv txn --help` shows an example";
+    Failure::usage(why).with_hint(hint).into()
 }
 
 /// `get`, `put` or `del`, with the flags of the command line.
@@ -209,7 +209,7 @@ fn condition(line: &str, encoding: Encoding) -> anyhow::Result<pb::Compare> {
     })
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 struct Word {
     text: String,
     /// A quoted word is never an operator or a keyword.
@@ -245,10 +245,7 @@ fn split(line: &str, signs: &str) -> Result<Vec<Word>, String> {
                 quoted: false,
             });
         } else {
-            let word = current.get_or_insert(Word {
-                text: String::new(),
-                quoted: false,
-            });
+            let word = current.get_or_insert_default();
             match next {
                 '\'' | '"' => {
                     word.quoted = true;

@@ -8,7 +8,7 @@ use quorate_client::{ApiErrorKind, Client, Error, ReplicaId};
 use serde::Serialize;
 
 use super::margin::shortfall;
-use super::{called, capitalized, find};
+use super::{called, find};
 use crate::commands::status::{ASK_MAX, all_warnings};
 use crate::context::Context;
 use crate::exit::{Code, Failure};
@@ -59,10 +59,7 @@ impl DrainArgs {
             return context.done(&planned, &sentence);
         }
         context
-            .confirm(
-                self.careful,
-                &format!("{}?", capitalized(&format!("drain {name}"))),
-            )
+            .confirm(self.careful, &format!("Drain {name}?"))
             .await?;
         drain(self.force, false).await.map_err(refused)?;
         let leader = self.wait_followed(context, client, id).await?;

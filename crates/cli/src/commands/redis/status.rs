@@ -308,8 +308,5 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
              `quorate redis fence` installs it",
         )?;
     }
-    report
-        .warnings
-        .iter()
-        .try_for_each(|it| output::line(format!("warning: {it}")))
+    output::lines(report.warnings.iter().map(|it| format!("warning: {it}")))
 }

@@ -75,11 +75,9 @@ impl Level {
                 Why::Operator => format!("{member} is limited by feature_level_max"),
                 Why::NoAnswer => format!("{member} does not answer"),
             });
-        let holds: Vec<String> = holds.collect();
-        let holds = if holds.is_empty() {
-            "the leader does not reach every member".to_owned()
-        } else {
-            holds.join(", ")
+        let holds = match self.held_back_by.is_empty() {
+            true => "the leader does not reach every member".to_owned(),
+            false => crate::output::join(holds, ", "),
         };
         format!("feature level {in_force}; {possible} is possible, held back: {holds}")
     }
