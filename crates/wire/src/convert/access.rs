@@ -1,12 +1,10 @@
 //! Access control.
 
-use quorate_types::ChangeNumber;
-
 use super::{
     Convert, Decoded, decode, prefix, required, required_field, same_fields, same_variants,
 };
 use crate::api::*;
-use crate::proto::{self, change_access_request::Change};
+use crate::proto::{self, change_access_request::Change, decide_change_request::Decision as Told};
 
 same_variants!(
     AccessRole,
@@ -21,6 +19,7 @@ same_fields! {
     }
     Override <=> Override { number, what, asked_by, by, reason, at_ms }
     ChangeList <=> ListChangesReply { revision, waiting, overrides }
+    DecideChange <=> DecideChangeRequest { mutation, number, decision }
     Decided <=> DecideChangeReply { revision, missing }
 }
 
@@ -154,31 +153,20 @@ impl Convert<proto::ListChangesRequest> for ListChanges {
     }
 }
 
-impl Convert<proto::DecideChangeRequest> for DecideChange {
-    fn decode(request: proto::DecideChangeRequest) -> Decoded<Self> {
-        use proto::decide_change_request::Decision as Told;
-        Ok(Self {
-            mutation: decode(request.mutation)?,
-            number: ChangeNumber(request.number),
-            decision: match required(request.decision, "decision")? {
-                Told::Approve(true) => Decision::Approve,
-                Told::Approve(false) => Decision::Reject,
-                Told::Override(reason) => Decision::Override { reason },
-            },
+impl Convert<Option<Told>> for Decision {
+    fn decode(decision: Option<Told>) -> Decoded<Self> {
+        Ok(match required(decision, "decision")? {
+            Told::Approve(true) => Self::Approve,
+            Told::Approve(false) => Self::Reject,
+            Told::Override(reason) => Self::Override { reason },
         })
     }
 
-    fn encode(self) -> proto::DecideChangeRequest {
-        use proto::decide_change_request::Decision as Told;
-        let decision = match self.decision {
-            Decision::Approve => Told::Approve(true),
-            Decision::Reject => Told::Approve(false),
-            Decision::Override { reason } => Told::Override(reason),
-        };
-        proto::DecideChangeRequest {
-            mutation: self.mutation.encode(),
-            number: self.number.0,
-            decision: Some(decision),
-        }
+    fn encode(self) -> Option<Told> {
+        Some(match self {
+            Self::Approve => Told::Approve(true),
+            Self::Reject => Told::Approve(false),
+            Self::Override { reason } => Told::Override(reason),
+        })
     }
 }

@@ -8,6 +8,7 @@ use crate::proto;
 
 same_fields! {
     Done <=> MutationReply { revision }
+    CreateGroups <=> CreateGroupsRequest if check_creation { groups, mutation }
     UpdateGroup <=> UpdateGroupRequest {
         mutation, group = name, spec, expected = expected_revision,
     }
@@ -37,6 +38,11 @@ same_fields! {
     Transition <=> Transition { from, to, cause, initiator, requires, approval }
 }
 
+fn check_creation(request: proto::CreateGroupsRequest) -> Decoded<proto::CreateGroupsRequest> {
+    batch_size("groups", request.groups.len())?;
+    Ok(request)
+}
+
 fn check_revocation(request: proto::RevokeSessionRequest) -> Decoded<proto::RevokeSessionRequest> {
     match request.session {
         0 => Err(missing("session")),
@@ -62,20 +68,6 @@ impl Convert<proto::NamedSpec> for (GroupName, GroupSpec) {
     fn encode(self) -> proto::NamedSpec {
         let (name, spec) = (self.0.encode(), self.1.encode());
         proto::NamedSpec { name, spec }
-    }
-}
-
-impl Convert<proto::CreateGroupsRequest> for CreateGroups {
-    fn decode(request: proto::CreateGroupsRequest) -> Decoded<Self> {
-        batch_size("groups", request.groups.len())?;
-        let groups = decode(request.groups)?;
-        let mutation = decode(request.mutation)?;
-        Ok(Self { mutation, groups })
-    }
-
-    fn encode(self) -> proto::CreateGroupsRequest {
-        let (mutation, groups) = (self.mutation.encode(), self.groups.encode());
-        proto::CreateGroupsRequest { mutation, groups }
     }
 }
 

@@ -9,6 +9,7 @@ use crate::proto;
 
 same_fields! {
     ReadRecord <=> ReadRecordRequest { freshness, from, items_max, about }
+    ProveRecord <=> ProveRecordRequest { freshness, what }
 }
 
 impl Convert<proto::RecordSubject> for Subject {
@@ -66,25 +67,19 @@ impl Convert<proto::ReadRecordReply> for RecordPage {
     }
 }
 
-impl Convert<proto::ProveRecordRequest> for ProveRecord {
-    fn decode(request: proto::ProveRecordRequest) -> Decoded<Self> {
-        Ok(Self {
-            freshness: decode(request.freshness)?,
-            what: match required(request.what, "what")? {
-                What::Item(number) => ProvenRecord::Item(number),
-                What::SizeBefore(size) => ProvenRecord::Continues(size),
-            },
+impl Convert<Option<What>> for ProvenRecord {
+    fn decode(what: Option<What>) -> Decoded<Self> {
+        Ok(match required(what, "what")? {
+            What::Item(number) => Self::Item(number),
+            What::SizeBefore(size) => Self::Continues(size),
         })
     }
 
-    fn encode(self) -> proto::ProveRecordRequest {
-        proto::ProveRecordRequest {
-            freshness: self.freshness.encode(),
-            what: Some(match self.what {
-                ProvenRecord::Item(number) => What::Item(number),
-                ProvenRecord::Continues(size) => What::SizeBefore(size),
-            }),
-        }
+    fn encode(self) -> Option<What> {
+        Some(match self {
+            Self::Item(number) => What::Item(number),
+            Self::Continues(size) => What::SizeBefore(size),
+        })
     }
 }
 

@@ -4,7 +4,9 @@ use std::ops::RangeInclusive;
 
 use quorate_types::{ClusterId, ContractVersion, DirectiveSeq, GroupName, Revision};
 
-use super::{Convert, Decoded, Malformed, contract, decode, request_id, required};
+use super::{
+    Convert, Decoded, Malformed, contract, decode, prefix, request_id, required, same_fields,
+};
 use crate::api::*;
 use crate::proto::{self, node_down, node_up, watch_item};
 
@@ -333,20 +335,13 @@ impl Convert<proto::NodeDown> for NodeDown {
     }
 }
 
-impl Convert<proto::WatchGroupsRequest> for WatchGroups {
-    fn decode(request: proto::WatchGroupsRequest) -> Decoded<Self> {
-        Ok(Self {
-            prefix: super::prefix(request.prefix)?,
-            min_revision: Revision(request.min_revision),
-        })
-    }
+same_fields! {
+    WatchGroups <=> WatchGroupsRequest if check_watch { prefix, min_revision }
+}
 
-    fn encode(self) -> proto::WatchGroupsRequest {
-        proto::WatchGroupsRequest {
-            prefix: self.prefix,
-            min_revision: self.min_revision.0,
-        }
-    }
+fn check_watch(mut request: proto::WatchGroupsRequest) -> Decoded<proto::WatchGroupsRequest> {
+    request.prefix = prefix(request.prefix)?;
+    Ok(request)
 }
 
 impl Convert<proto::WatchItem> for WatchItem {
