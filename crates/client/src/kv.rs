@@ -126,10 +126,7 @@ impl Kv {
         let what = format!("read {}", range::named(&request.key, &request.range_end));
         self.read(&what, min_revision, |channel, meta| {
             let request = meta.request(request.clone());
-            async move {
-                let mut client = KvClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-                client.range(request).await
-            }
+            async move { kv_client(channel).range(request).await }
         })
         .await
     }

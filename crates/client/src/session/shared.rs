@@ -281,21 +281,20 @@ impl Shared {
         }
     }
 
+    fn orders_heard(&self) -> MutexGuard<'_, Option<Time>> {
+        let heard = self.orders_heard.lock();
+        heard.expect("no holder of this lock panics")
+    }
+
     /// Notes when its agent has heard its orders; `None` once it serves no more.
     pub(crate) fn note_orders(&self, at: Option<Time>) {
-        *self
-            .orders_heard
-            .lock()
-            .expect("no holder of this lock panics") = at;
+        *self.orders_heard() = at;
     }
 
     /// Whether its agent has not heard its orders for `limit`. Its calls can fail while its
     /// stream works, and the servers take a live session for an agent that obeys.
     pub(crate) fn has_missed_orders(&self, limit: Duration) -> bool {
-        let heard = *self
-            .orders_heard
-            .lock()
-            .expect("no holder of this lock panics");
+        let heard = *self.orders_heard();
         heard.is_some_and(|at| clock::now().since(at) > ORDERS_SILENCE_MIN.max(limit))
     }
 
