@@ -1,16 +1,14 @@
 //! Remembers the agent's cluster across restarts, in a file of its state directory.
 
 use std::convert::Infallible;
-use std::fs::DirBuilder;
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_client::{Client, ClusterIdentity};
 
 use crate::config::Config;
-use crate::journal::write_durably;
+use crate::journal::{create_private_dir, write_durably};
 use crate::serve::AgentError;
 use crate::session::{file_name, state_directories};
 
@@ -34,10 +32,7 @@ fn write(path: &Path, identity: ClusterIdentity) -> io::Result<()> {
         return Ok(());
     }
     let directory = path.parent().expect("it has a name");
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)?;
+    create_private_dir(directory)?;
     write_durably(path, format!("{identity}\n").as_bytes())
 }
 

@@ -61,6 +61,11 @@ pub(crate) fn write_durably(path: &Path, bytes: &[u8]) -> io::Result<()> {
     quorate_wire::rename_durably(&file, &temporary, path)
 }
 
+/// Creates a directory and its missing parents, for this user only.
+pub(crate) fn create_private_dir(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
 /// The directory of one node in one cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Journal {
@@ -153,10 +158,7 @@ impl Journal {
 
     fn lock_file(&self) -> io::Result<File> {
         // Somebody may have deleted it while the agent runs.
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.directory)?;
+        create_private_dir(&self.directory)?;
         let mut options = OpenOptions::new();
         options.create(true).truncate(false).write(true);
         options.open(self.directory.join("lock"))

@@ -1,12 +1,14 @@
 //! The file of a database's [`Stored`]. A failover has to write it, so it works on a full disk.
 
-use std::fs::{DirBuilder, File};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_failover::Stored;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
+
+use crate::journal::create_private_dir;
 
 /// More than the state ever takes. The rest is spaces, which JSON ignores.
 const FILE_BYTES: usize = 16 * 1024;
@@ -21,10 +23,7 @@ impl StateFile {
     /// Reads the state, and takes the disk space for all later writes.
     pub(super) fn open(path: &Path) -> io::Result<(Self, Stored)> {
         let directory = path.parent().expect("it has a name");
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(directory)?;
+        create_private_dir(directory)?;
         let lock = File::create(path.with_extension("lock"))?;
         lock.try_lock()
             .map_err(|_| io::Error::other("another agent manages this database"))?;
