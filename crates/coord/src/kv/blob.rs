@@ -91,10 +91,6 @@ impl<'de> Visitor<'de> for BlobVisitor {
         Ok(Blob::from(bytes))
     }
 
-    fn visit_byte_buf<E: serde::de::Error>(self, bytes: Vec<u8>) -> Result<Blob, E> {
-        Ok(Blob::from(bytes))
-    }
-
     fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Blob, A::Error> {
         // Reserve nothing: the claimed length may be wrong.
         let mut bytes = Vec::new();

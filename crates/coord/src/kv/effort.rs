@@ -166,11 +166,7 @@ impl Countdown<'_> {
 
     fn live_keys(&mut self, range: &KeyRange, passes: usize) {
         self.spend([key_effort(&range.key)]);
-        let live = &self.store.index.live;
-        let found = range
-            .bounds()
-            .into_iter()
-            .flat_map(|it| live.range::<_, [u8]>(it));
+        let found = self.store.index.live_in(range);
         self.spend(found.map(|(key, _)| passes * key_effort(key)));
     }
 

@@ -11,6 +11,7 @@ use super::history::History;
 use super::index::{Index, history_of};
 use super::value::Rests;
 use super::{KeyValue, KvChange, KvStore};
+use crate::snapshot::ensure;
 
 /// No real counter reaches this. A larger one in an image would overflow.
 const NUMBER_MAX: u64 = 1 << 62;
@@ -130,10 +131,6 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Each<'_, T> {
         }
         Ok(())
     }
-}
-
-fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(otherwise()) }
 }
 
 impl KvStore {

@@ -57,6 +57,15 @@ pub(super) struct Index {
 }
 
 impl Index {
+    /// The keys of a range that exist now, in order.
+    pub(super) fn live_in<'a>(
+        &'a self,
+        range: &'a KeyRange,
+    ) -> impl Iterator<Item = (&'a Blob, &'a Arc<Filed>)> {
+        let bounds = range.bounds().into_iter();
+        bounds.flat_map(move |bounds| self.live.range::<_, [u8]>(bounds))
+    }
+
     /// Adds the newest version of a key, which `make` derives from the one before.
     pub(super) fn put(&mut self, key: &[u8], make: impl FnOnce(Option<&KeyValue>) -> KeyValue) {
         let history = &mut self.histories[history_of(key)];

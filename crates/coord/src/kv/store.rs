@@ -173,9 +173,7 @@ impl KvStore {
             key.push_str(name.as_ref());
             match value {
                 Some(value) => self.write_put(key.as_bytes(), value_of(value), 0),
-                None => {
-                    self.write_delete(key.as_bytes());
-                }
+                None => self.write_delete(key.as_bytes()),
             }
         }
         self.seal()
@@ -202,14 +200,12 @@ impl KvStore {
         });
     }
 
-    /// Deletes a key at the next revision; `false` if it does not exist.
-    pub(super) fn write_delete(&mut self, key: &[u8]) -> bool {
-        let Some(before) = self.get(key) else {
-            return false;
-        };
-        let key = before.key.clone();
-        self.index.delete(key, self.revision + 1);
-        true
+    /// Deletes a key at the next revision, if it exists.
+    pub(super) fn write_delete(&mut self, key: &[u8]) {
+        if let Some(before) = self.get(key) {
+            let key = before.key.clone();
+            self.index.delete(key, self.revision + 1);
+        }
     }
 
     /// Whether the next revision has changes.

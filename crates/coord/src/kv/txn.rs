@@ -42,9 +42,6 @@ impl KvStore {
         op: &KvOp,
         lives: &dyn Fn(u64) -> bool,
     ) -> Result<KvOpReply, KvError> {
-        if let KvOp::Txn(txn) = op {
-            return Ok(KvOpReply::Txn(self.execute_txn(txn, lives)?));
-        }
         match op {
             KvOp::Put(put) => {
                 // For a single put, etcd checks the lease before the key; in a transaction, after
@@ -54,7 +51,7 @@ impl KvStore {
             }
             KvOp::DeleteRange(delete) => self.check_delete(delete)?,
             KvOp::Range(range) => return Ok(KvOpReply::Range(self.range(range)?)),
-            KvOp::Txn(_) => {}
+            KvOp::Txn(txn) => return Ok(KvOpReply::Txn(self.execute_txn(txn, lives)?)),
         }
         let reply = self.perform(op, &mut [].iter());
         self.seal();
@@ -66,10 +63,8 @@ impl KvStore {
         txn: &Txn,
         lives: &dyn Fn(u64) -> bool,
     ) -> Result<TxnReply, KvError> {
-        let mut path = Vec::new();
-        self.decide(txn, &mut path);
-        let mut chosen = Vec::new();
-        choose(txn, &mut path.iter(), &mut chosen);
+        let (mut path, mut chosen) = (Vec::new(), Vec::new());
+        self.decide(txn, &mut path, &mut chosen);
         self.check_chosen(&chosen, lives)?;
         let reply = self.perform_txn(txn, &mut path.iter());
         self.seal();
@@ -78,20 +73,21 @@ impl KvStore {
 
     /// The operations that a transaction would run, with those of nested ones.
     pub(super) fn chosen_ops<'a>(&self, txn: &'a Txn) -> Vec<&'a KvOp> {
-        let (mut path, mut chosen) = (Vec::new(), Vec::new());
-        self.decide(txn, &mut path);
-        choose(txn, &mut path.iter(), &mut chosen);
+        let mut chosen = Vec::new();
+        self.decide(txn, &mut Vec::new(), &mut chosen);
         chosen
     }
 
     /// Evaluates the conditions of a transaction and of those nested in the chosen branches, in the
-    /// order in which they appear.
-    fn decide(&self, txn: &Txn, path: &mut Vec<bool>) {
+    /// order in which they appear. `chosen` gets the operations to run, without the transactions
+    /// around them.
+    fn decide<'a>(&self, txn: &'a Txn, path: &mut Vec<bool>, chosen: &mut Vec<&'a KvOp>) {
         let succeeded = txn.compare.iter().all(|compare| self.holds(compare));
         path.push(succeeded);
         for op in txn.branch(succeeded) {
-            if let KvOp::Txn(nested) = op {
-                self.decide(nested, path);
+            match op {
+                KvOp::Txn(nested) => self.decide(nested, path, chosen),
+                op => chosen.push(op),
             }
         }
     }
@@ -99,10 +95,7 @@ impl KvStore {
     /// Whether a comparison holds for every key of its range.
     #[must_use]
     pub fn holds(&self, compare: &Compare) -> bool {
-        let Some(bounds) = compare.range.bounds() else {
-            return holds_for_none(compare);
-        };
-        let mut found = self.index.live.range::<_, [u8]>(bounds).peekable();
+        let mut found = self.index.live_in(&compare.range).peekable();
         if found.peek().is_none() {
             return holds_for_none(compare);
         }
@@ -157,10 +150,7 @@ impl KvStore {
         if delete.range.range_end.is_empty() && own.key != delete.range.key {
             return Ok(());
         }
-        let Some(bounds) = own.bounds() else {
-            return Ok(());
-        };
-        let hit = self.index.live.range::<_, [u8]>(bounds).next();
+        let hit = self.index.live_in(&own).next();
         match hit.filter(|(key, _)| delete.range.contains(key)) {
             Some((key, _)) => Err(read_only(key)),
             None => Ok(()),
@@ -233,29 +223,14 @@ impl KvStore {
     }
 
     fn perform_delete(&mut self, delete: &DeleteRange) -> KvOpReply {
-        let hit: Vec<KeyValue> = delete.range.bounds().map_or_else(Vec::new, |bounds| {
-            let hit = self.index.live.range::<_, [u8]>(bounds);
-            hit.map(|(_, live)| live.version().clone()).collect()
-        });
+        let hit = self.index.live_in(&delete.range);
+        let hit: Vec<KeyValue> = hit.map(|(_, live)| live.version().clone()).collect();
         for kv in &hit {
             self.write_delete(&kv.key);
         }
         KvOpReply::DeleteRange {
             deleted: hit.len() as u64,
             prev_kvs: if delete.prev_kv { hit } else { Vec::new() },
-        }
-    }
-}
-
-/// The operations on the chosen path, in order, without the transactions around them.
-fn choose<'a>(txn: &'a Txn, path: &mut std::slice::Iter<'_, bool>, chosen: &mut Vec<&'a KvOp>) {
-    let succeeded = *path
-        .next()
-        .expect("every transaction on the path was decided");
-    for op in txn.branch(succeeded) {
-        match op {
-            KvOp::Txn(nested) => choose(nested, path, chosen),
-            op => chosen.push(op),
         }
     }
 }

@@ -69,7 +69,7 @@ impl KvStore {
             Ok(past @ 1..) => {
                 (read.range.bounds()).map_or(0, |it| self.scan_at(it, past).take(limit).count())
             }
-            _ => self.count_up_to(&read.range, limit),
+            _ => self.index.live_in(&read.range).take(limit).count(),
         };
         // The bound spares nearly all transactions a second visit of their keys.
         if answer_keys(op, keys_max, &upper_bound) <= keys_max {
@@ -98,15 +98,6 @@ impl KvStore {
         }
     }
 
-    /// The number of keys in a range, counted up to `enough`.
-    fn count_up_to(&self, range: &KeyRange, enough: usize) -> usize {
-        let bounds = range.bounds();
-        bounds.map_or(0, |bounds| {
-            let keys = self.index.live.range::<_, [u8]>(bounds);
-            keys.take(enough).count()
-        })
-    }
-
     /// The bytes of the keys and values that an operation's reads may find. `None` if one of its
     /// ranges has more than `keys_max` keys, or is at a past revision.
     #[must_use]
@@ -115,8 +106,7 @@ impl KvStore {
             Ok(past @ 1..) => (range.range_end.is_empty())
                 .then(|| self.get_at(&range.key, past).as_ref().map_or(0, size)),
             _ => {
-                let bounds = range.bounds().into_iter();
-                let mut found = bounds.flat_map(|it| self.index.live.range::<_, [u8]>(it));
+                let mut found = self.index.live_in(range);
                 let first = found.by_ref().take(keys_max);
                 let bytes = first.map(|(_, live)| size(live.version())).sum();
                 found.next().is_none().then_some(bytes)
@@ -197,12 +187,8 @@ impl<'a> Estimate<'a> {
     }
 
     /// Visits up to `most` live keys of a range, and returns whether that was all.
-    fn visit(&mut self, range: &KeyRange, most: usize, visitor: impl FnMut(&KeyValue)) -> bool {
-        let (live, mut visitor) = (&self.store.index.live, visitor);
-        let mut found = range
-            .bounds()
-            .into_iter()
-            .flat_map(|it| live.range::<_, [u8]>(it));
+    fn visit(&mut self, range: &KeyRange, most: usize, mut visitor: impl FnMut(&KeyValue)) -> bool {
+        let mut found = self.store.index.live_in(range);
         for (_, it) in found.by_ref().take(most.min(self.keys_max - self.visited)) {
             self.visited += 1;
             visitor(it.version());
