@@ -16,7 +16,7 @@ mod znodes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_keys::PublicKey;
-use quorate_record::{Frontier, KeyHistory};
+use quorate_record::{Change, Frontier, KeyHistory, Subject};
 use quorate_text::{Message, Quantity};
 use quorate_types::{ClusterTime, NAME_BYTES_MAX, ReplicaId, WallTime};
 
@@ -162,5 +162,14 @@ impl RecordStore {
                 self.keys.add(*member, *key);
             }
         }
+    }
+}
+
+/// The change that records an order or a decision without approvals.
+fn plain_order(what: Message, on: Vec<Subject>) -> Change {
+    Change::Ordered {
+        what: what.into(),
+        on,
+        approvals: None,
     }
 }

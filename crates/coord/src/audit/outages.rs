@@ -9,6 +9,7 @@ use quorate_text::Message;
 use quorate_types::{Outage, OutageCause};
 use serde::{Deserialize, Serialize};
 
+use crate::audit::plain_order;
 use crate::context::Context;
 use crate::event::Event;
 
@@ -66,9 +67,6 @@ fn audit_change(outage: &Outage) -> Change {
     let node = outage.node.clone().map(Subject::Node);
     let servers = (outage.cause == OutageCause::ServersDown).then_some(Subject::Servers);
     let outage = Box::new(outage.clone());
-    Change::Ordered {
-        what: Message::Outage { outage }.into(),
-        on: groups.chain(node).chain(servers).collect(),
-        approvals: None,
-    }
+    let on = groups.chain(node).chain(servers).collect();
+    plain_order(Message::Outage { outage }, on)
 }

@@ -9,7 +9,7 @@ use quorate_types::{Cause, LogIndex, NAME_BYTES_MAX, Phase, Principal, Term, Tra
 use crate::access::SERVERS;
 use crate::audit::RecordStore;
 use crate::audit::item::{ChangedKey, RecordedItem};
-use crate::audit::znodes;
+use crate::audit::{plain_order, znodes};
 use crate::command::{Command, Envelope, RequestKey};
 use crate::context::{Context, Notes};
 use crate::event::Event;
@@ -86,11 +86,7 @@ impl AuditWriter<'_> {
             items: old.size(),
             root: format!("{:?}", old.root()),
         };
-        let change = Change::Ordered {
-            what: what.into(),
-            on: vec![Subject::Servers],
-            approvals: None,
-        };
+        let change = plain_order(what, vec![Subject::Servers]);
         self.seal_item(servers(), TraceId::default(), vec![change], Vec::new())
             .encode()
     }
@@ -471,9 +467,5 @@ fn ordered(envelope: &Envelope, order: Option<Order>, outcome: &Outcome) -> Opti
         },
         Err(_) => return None,
     };
-    Some(Change::Ordered {
-        what: what.into(),
-        on,
-        approvals: None,
-    })
+    Some(plain_order(what, on))
 }

@@ -5,7 +5,7 @@
 use quorate_record::{Change, Subject};
 use quorate_text::{Message, ZnodeWrite};
 
-use crate::audit::RecordStore;
+use crate::audit::{RecordStore, plain_order};
 use crate::event::Event;
 use crate::tree::{AUDIT_PREFIX, Author, ChangeKind, TreeChange, TreeStore};
 
@@ -20,13 +20,10 @@ pub(super) fn recorded(record: &RecordStore, tree: &TreeStore, events: &[Event])
         record.prefixes.iter().any(|prefix| covers(prefix))
     };
     let changes = events.iter().filter_map(|event| match event {
-        Event::TreeChanged(change) if is_marked(&change.path) => Some(Change::Ordered {
-            what: message(tree, change).into(),
-            on: vec![Subject::Key(
-                format!("{AUDIT_PREFIX}{}", change.path).into(),
-            )],
-            approvals: None,
-        }),
+        Event::TreeChanged(change) if is_marked(&change.path) => {
+            let key = Subject::Key(format!("{AUDIT_PREFIX}{}", change.path).into());
+            Some(plain_order(message(tree, change), vec![key]))
+        }
         _ => None,
     });
     changes.collect()

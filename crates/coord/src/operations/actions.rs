@@ -53,10 +53,6 @@ pub enum OperationActionKind {
 }
 
 impl OperationAction {
-    pub(super) fn size_bytes(&self) -> usize {
-        size_of_val(self)
-    }
-
     /// Taking a node or giving it back visits its groups.
     pub(super) fn effort(&self, reader: OperationReader<'_>) -> usize {
         use OperationActionKind::{Begin, Finish, HandOver, Order};

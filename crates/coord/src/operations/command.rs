@@ -143,7 +143,7 @@ impl Subcommand for OperationCommand {
 
     fn size_bytes(&self) -> usize {
         match self {
-            Self::Planned(actions) => actions.iter().map(OperationAction::size_bytes).sum(),
+            Self::Planned(actions) => size_of_val(actions.as_slice()),
             Self::Start(start) | Self::StartSettling(start, _) => {
                 plan_bytes(&start.0) + start.1.covers.as_ref().map_or(0, String::len)
             }
