@@ -849,8 +849,7 @@ func (x *WithdrawReport) GetTenure() *TenureId {
 // `SessionGone`.
 type Close struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 2^64 - 1 closes the session of a process that has died, whose counter is not known. Servers
-	// before 0.4.0 refuse that.
+	// 2^64 - 1 closes the session of a process that has died, whose counter is not known.
 	RequestSeq    uint64 `protobuf:"varint,1,opt,name=request_seq,json=requestSeq,proto3" json:"request_seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1094,16 +1093,16 @@ type Opened struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session *SessionKey            `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	TtlMs   uint64                 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// The smallest TTL with which sessions are expected to survive a change of the backbone's leader.
+	// The smallest TTL with which sessions are expected to survive a change of the cluster's leader.
 	TtlMsMinSafe uint64 `protobuf:"varint,3,opt,name=ttl_ms_min_safe,json=ttlMsMinSafe,proto3" json:"ttl_ms_min_safe,omitempty"`
 	// The contract version in use.
 	Contract uint32 `protobuf:"varint,4,opt,name=contract,proto3" json:"contract,omitempty"`
 	// The cluster's id, to compare when resuming.
 	ClusterId uint64 `protobuf:"varint,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The servers' bound on the difference of clock rates. Absent before 0.3.0: assume 10,000.
+	// The servers' bound on the difference of clock rates. If absent, assume 10,000.
 	DriftPpm *uint32 `protobuf:"varint,6,opt,name=drift_ppm,json=driftPpm,proto3,oneof" json:"drift_ppm,omitempty"`
-	// The name of the session's node, since 0.3.0. If it is not yours, your session is gone: servers
-	// that start again from empty disks give out the same keys.
+	// The name of the session's node. If it is not yours, your session is gone: servers that start
+	// again from empty disks give out the same keys.
 	Node          *string `protobuf:"bytes,7,opt,name=node,proto3,oneof" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -895,7 +895,7 @@ type OperationPacing struct {
 	// Refuse the plan unless it has a step on the leader of each group with this prefix.
 	Covers *string `protobuf:"bytes,6,opt,name=covers,proto3,oneof" json:"covers,omitempty"`
 	// How long the first restarted node must stay well before another is taken, and so must a node
-	// that fails after its step; 0: do not wait. Since 0.4.0, at feature level 4.
+	// that fails after its step; 0: do not wait.
 	SettleMs      uint64 `protobuf:"varint,7,opt,name=settle_ms,json=settleMs,proto3" json:"settle_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1108,7 +1108,7 @@ type AgentOrder struct {
 	// command did not start, or how it ended, report `needs_operator`.
 	IsInterrupted bool `protobuf:"varint,3,opt,name=is_interrupted,json=isInterrupted,proto3" json:"is_interrupted,omitempty"`
 	// The step wants its node drained: a database that elects its own primary has to step down
-	// before the command. Since 0.4.0.
+	// before the command.
 	Drains        bool `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,5 +1,5 @@
-// Replica sets: hosting shards so that no acknowledged write is lost. Since 0.3.0, at feature level
-// 3. First read the rules of a session in node.proto.
+// Replica sets: hosting shards so that no acknowledged write is lost. First read the rules of a
+// session in node.proto.
 //
 // # Words
 //
@@ -1204,7 +1204,7 @@ func (x *ConfirmReport) GetVersion() uint64 {
 	return 0
 }
 
-// Replaces all that the leader has said about its followers in this tenure. Since 0.4.0.
+// Replaces all that the leader has said about its followers in this tenure.
 type LagReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard *ShardKey              `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`

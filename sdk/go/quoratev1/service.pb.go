@@ -5207,12 +5207,11 @@ func (x *StartPacedOperationRequest) GetPacing() *OperationPacing {
 }
 
 type DescribeOperationsReply struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Revision   uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Operations []*OperationDetail     `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
-	Agents     []*AgentDetail         `protobuf:"bytes,3,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Below 3, the servers keep no details, and refuse the other calls of 0.3.0 as `invalid`.
-	FeatureLevel  uint32 `protobuf:"varint,4,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Operations    []*OperationDetail     `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
+	Agents        []*AgentDetail         `protobuf:"bytes,3,rep,name=agents,proto3" json:"agents,omitempty"`
+	FeatureLevel  uint32                 `protobuf:"varint,4,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -198,13 +198,13 @@ type QuorateClient interface {
 	RevokeSession(ctx context.Context, in *RevokeSessionRequest, opts ...grpc.CallOption) (*MutationReply, error)
 	// This server's state, and its view of the cluster.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusReply, error)
-	// Problems of this server that need an operator. Since 0.3.0.
+	// Problems of this server that need an operator.
 	ListWarnings(ctx context.Context, in *ListWarningsRequest, opts ...grpc.CallOption) (*ListWarningsReply, error)
 	// What this server has seen of failovers, pauses and growth.
 	GetHistory(ctx context.Context, in *GetHistoryRequest, opts ...grpc.CallOption) (*GetHistoryReply, error)
 	// Shows a database's replicas in this server's console for 15 s. It is not replicated.
 	ReportLag(ctx context.Context, in *ReportLagRequest, opts ...grpc.CallOption) (*MutationReply, error)
-	// Makes another server the leader of the backbone.
+	// Makes another server the leader of the cluster.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderReply, error)
 	// Changes the membership, one change at a time. Answers once the change is complete.
 	ChangeMembers(ctx context.Context, in *ChangeMembersRequest, opts ...grpc.CallOption) (*ChangeMembersReply, error)
@@ -222,12 +222,12 @@ type QuorateClient interface {
 	ProveTenure(ctx context.Context, in *ProveTenureRequest, opts ...grpc.CallOption) (*ProveTenureReply, error)
 	// The keys that verify proofs.
 	ListKeys(ctx context.Context, in *ListKeysRequest, opts ...grpc.CallOption) (*ListKeysReply, error)
-	// All keys that the servers have had, with their endorsements. Since 0.3.0.
+	// All keys that the servers have had, with their endorsements.
 	ListKeyHistory(ctx context.Context, in *ListKeysRequest, opts ...grpc.CallOption) (*ListKeyHistoryReply, error)
 	// Reads the record of who led what, when and why.
 	ReadRecord(ctx context.Context, in *ReadRecordRequest, opts ...grpc.CallOption) (*ReadRecordReply, error)
 	// Like ReadRecord, also for a caller whose roles reach only some groups. That caller gets each
-	// item without the changes of other teams, and no checkpoint. Since 0.4.0.
+	// item without the changes of other teams, and no checkpoint.
 	QueryRecord(ctx context.Context, in *ReadRecordRequest, opts ...grpc.CallOption) (*ReadRecordReply, error)
 	// Proves that an item is in the record, or that the record continues an earlier one.
 	ProveRecord(ctx context.Context, in *ProveRecordRequest, opts ...grpc.CallOption) (*ProveRecordReply, error)
@@ -304,7 +304,7 @@ type QuorateClient interface {
 	ForgetAgent(ctx context.Context, in *ForgetAgentRequest, opts ...grpc.CallOption) (*MutationReply, error)
 	// The known agents of a managed database, named NODE.SET. It takes only the right to view the set.
 	ListSetAgents(ctx context.Context, in *ListSetAgentsRequest, opts ...grpc.CallOption) (*ListSetAgentsReply, error)
-	// The prefixes of the groups that a node may serve, and the caller may view. Since 0.4.0.
+	// The prefixes of the groups that a node may serve, and the caller may view.
 	ListNodePrefixes(ctx context.Context, in *ListNodePrefixesRequest, opts ...grpc.CallOption) (*ListNodePrefixesReply, error)
 	// Offers to run steps on a node, with the node's health. Call it again when either changes.
 	OfferAgent(ctx context.Context, in *OfferAgentRequest, opts ...grpc.CallOption) (*MutationReply, error)
@@ -1066,13 +1066,13 @@ type QuorateServer interface {
 	RevokeSession(context.Context, *RevokeSessionRequest) (*MutationReply, error)
 	// This server's state, and its view of the cluster.
 	Status(context.Context, *StatusRequest) (*StatusReply, error)
-	// Problems of this server that need an operator. Since 0.3.0.
+	// Problems of this server that need an operator.
 	ListWarnings(context.Context, *ListWarningsRequest) (*ListWarningsReply, error)
 	// What this server has seen of failovers, pauses and growth.
 	GetHistory(context.Context, *GetHistoryRequest) (*GetHistoryReply, error)
 	// Shows a database's replicas in this server's console for 15 s. It is not replicated.
 	ReportLag(context.Context, *ReportLagRequest) (*MutationReply, error)
-	// Makes another server the leader of the backbone.
+	// Makes another server the leader of the cluster.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderReply, error)
 	// Changes the membership, one change at a time. Answers once the change is complete.
 	ChangeMembers(context.Context, *ChangeMembersRequest) (*ChangeMembersReply, error)
@@ -1090,12 +1090,12 @@ type QuorateServer interface {
 	ProveTenure(context.Context, *ProveTenureRequest) (*ProveTenureReply, error)
 	// The keys that verify proofs.
 	ListKeys(context.Context, *ListKeysRequest) (*ListKeysReply, error)
-	// All keys that the servers have had, with their endorsements. Since 0.3.0.
+	// All keys that the servers have had, with their endorsements.
 	ListKeyHistory(context.Context, *ListKeysRequest) (*ListKeyHistoryReply, error)
 	// Reads the record of who led what, when and why.
 	ReadRecord(context.Context, *ReadRecordRequest) (*ReadRecordReply, error)
 	// Like ReadRecord, also for a caller whose roles reach only some groups. That caller gets each
-	// item without the changes of other teams, and no checkpoint. Since 0.4.0.
+	// item without the changes of other teams, and no checkpoint.
 	QueryRecord(context.Context, *ReadRecordRequest) (*ReadRecordReply, error)
 	// Proves that an item is in the record, or that the record continues an earlier one.
 	ProveRecord(context.Context, *ProveRecordRequest) (*ProveRecordReply, error)
@@ -1172,7 +1172,7 @@ type QuorateServer interface {
 	ForgetAgent(context.Context, *ForgetAgentRequest) (*MutationReply, error)
 	// The known agents of a managed database, named NODE.SET. It takes only the right to view the set.
 	ListSetAgents(context.Context, *ListSetAgentsRequest) (*ListSetAgentsReply, error)
-	// The prefixes of the groups that a node may serve, and the caller may view. Since 0.4.0.
+	// The prefixes of the groups that a node may serve, and the caller may view.
 	ListNodePrefixes(context.Context, *ListNodePrefixesRequest) (*ListNodePrefixesReply, error)
 	// Offers to run steps on a node, with the node's health. Call it again when either changes.
 	OfferAgent(context.Context, *OfferAgentRequest) (*MutationReply, error)

@@ -186,7 +186,7 @@ type StatusReply struct {
 	Revision      uint64  `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	ClusterTimeMs uint64  `protobuf:"varint,12,opt,name=cluster_time_ms,json=clusterTimeMs,proto3" json:"cluster_time_ms,omitempty"`
 	// The feature level in force; the highest to which this server lets the cluster rise; and the
-	// highest that its release supports. Releases before level 2 omit the last two.
+	// highest that its release supports.
 	FeatureLevel        uint32          `protobuf:"varint,13,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	FeatureLevelAllowed uint32          `protobuf:"varint,60,opt,name=feature_level_allowed,json=featureLevelAllowed,proto3" json:"feature_level_allowed,omitempty"`
 	FeatureLevelKnown   uint32          `protobuf:"varint,61,opt,name=feature_level_known,json=featureLevelKnown,proto3" json:"feature_level_known,omitempty"`

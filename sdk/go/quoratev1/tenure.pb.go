@@ -669,8 +669,8 @@ type Poll struct {
 	// Milliseconds left when the directive was created. Deadlines use the cluster's clock, and are
 	// advice, not leases.
 	DeadlineMs uint64 `protobuf:"varint,2,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
-	// In a replica set: the `ShardKey.id` of the copy to answer with. If it is absent, as before
-	// 0.4.0, answer with the copy of the newest assignment.
+	// In a replica set: the `ShardKey.id` of the copy to answer with. If it is absent, answer with
+	// the copy of the newest assignment.
 	ShardId       *uint64 `protobuf:"fixed64,3,opt,name=shard_id,json=shardId,proto3,oneof" json:"shard_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -494,7 +494,7 @@ class QuorateServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListWarnings(self, request, context):
-        """Problems of this server that need an operator. Since 0.3.0.
+        """Problems of this server that need an operator.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -515,7 +515,7 @@ class QuorateServicer:
         raise NotImplementedError('Method not implemented!')
 
     def TransferLeader(self, request, context):
-        """Makes another server the leader of the backbone.
+        """Makes another server the leader of the cluster.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -578,7 +578,7 @@ class QuorateServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListKeyHistory(self, request, context):
-        """All keys that the servers have had, with their endorsements. Since 0.3.0.
+        """All keys that the servers have had, with their endorsements.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -593,7 +593,7 @@ class QuorateServicer:
 
     def QueryRecord(self, request, context):
         """Like ReadRecord, also for a caller whose roles reach only some groups. That caller gets each
-        item without the changes of other teams, and no checkpoint. Since 0.4.0.
+        item without the changes of other teams, and no checkpoint.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -670,9 +670,7 @@ class QuorateServicer:
         raise NotImplementedError('Method not implemented!')
 
     def HostReplicas(self, request, context):
-        """The calls from here on exist since 0.3.0.
-
-        Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
+        """Offers a session's node as a host that keeps the rules in replica.proto. It is refused while
         nodes host the set by `HostShards`, and that call is refused afterwards, except to report
         loads.
         """
@@ -852,7 +850,7 @@ class QuorateServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListNodePrefixes(self, request, context):
-        """The prefixes of the groups that a node may serve, and the caller may view. Since 0.4.0.
+        """The prefixes of the groups that a node may serve, and the caller may view.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
