@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use quorate_consensus::TimingBounds;
@@ -40,6 +40,7 @@ pub use self::report::{
 };
 pub use self::timelines::Happening;
 use crate::config::{AutoCompaction, ServerConfig};
+use crate::lock;
 use crate::publish::Version;
 use crate::replica::ReplicaHandle;
 use crate::warnings::ServerWarnings;
@@ -79,10 +80,6 @@ pub(crate) struct History {
     is_stamping: AtomicBool,
     /// Whether an outage, a handover or a step of the dates was noted since the last save.
     has_news: AtomicBool,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("no holder of this lock panics")
 }
 
 fn push_bounded<T>(list: &mut VecDeque<T>, item: T, max: usize) {

@@ -3,6 +3,8 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use crate::lock;
+
 /// Least time between two warnings of one kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -11,7 +13,7 @@ pub(crate) struct Throttle(Mutex<Option<Instant>>);
 
 impl Throttle {
     pub(crate) fn allows(&self) -> bool {
-        let mut last = self.0.lock().expect("no holder of this lock panics");
+        let mut last = lock(&self.0);
         let is_due = last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
         if is_due {
             *last = Some(Instant::now());

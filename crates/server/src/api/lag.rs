@@ -1,13 +1,14 @@
 //! The roles and the lag that databases' agents report to this server, for its console.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use quorate_types::{Action, GroupName};
 use quorate_wire::api::{ApiError, Done, ReplicaLag, ReportLag};
 
 use super::{Caller, NativeApi, no_group};
+use crate::lock;
 
 const KEPT: Duration = Duration::from_secs(15);
 const REPLICAS_MAX: usize = 32;
@@ -19,12 +20,8 @@ type Reports = BTreeMap<GroupName, (Instant, Vec<ReplicaLag>)>;
 pub(crate) struct Lags(Mutex<Reports>);
 
 impl Lags {
-    fn lock(&self) -> MutexGuard<'_, Reports> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     pub(super) fn of(&self, shard: &GroupName) -> Option<Vec<ReplicaLag>> {
-        self.lock()
+        lock(&self.0)
             .get(shard)
             .filter(|it| it.0.elapsed() < KEPT)
             .map(|it| it.1.clone())
@@ -58,7 +55,7 @@ impl NativeApi {
                 "a report has at most {REPLICAS_MAX} replicas, with roles of {ROLE_BYTES_MAX} bytes"
             )));
         }
-        let mut reports = self.lags.lock();
+        let mut reports = lock(&self.lags.0);
         if reports
             .insert(report.shard, (Instant::now(), report.replicas))
             .is_none()

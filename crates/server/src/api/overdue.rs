@@ -4,10 +4,12 @@
 //! hold its group without ever hearing of it. So it has to move, or to lose its session.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 
 use quorate_coord::State;
 use quorate_types::{DirectiveSeq, SessionId};
+
+use crate::lock;
 
 /// The sessions that were sent away, each with the directive that it waited for.
 #[derive(Default)]
@@ -20,23 +22,18 @@ pub(super) fn lacks(state: &State, session: SessionId, seq: DirectiveSeq) -> boo
 }
 
 impl OverdueDirectives {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SessionId, DirectiveSeq>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     pub(super) fn insert(&self, session: SessionId, seq: DirectiveSeq) {
-        self.lock().insert(session, seq);
+        lock(&self.0).insert(session, seq);
     }
 
     /// Whether a session that was sent away would still wait here.
     pub(super) fn blocks(&self, state: &State, session: SessionId) -> bool {
-        self.lock()
+        lock(&self.0)
             .get(&session)
             .is_some_and(|seq| lacks(state, session, *seq))
     }
 
     pub(crate) fn forget_applied(&self, state: &State) {
-        self.lock()
-            .retain(|session, seq| lacks(state, *session, *seq));
+        lock(&self.0).retain(|session, seq| lacks(state, *session, *seq));
     }
 }

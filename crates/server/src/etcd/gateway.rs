@@ -116,7 +116,7 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
     if let Some(meter) = parts.extensions.remove::<Arc<Meter>>() {
         extensions.insert(meter);
     }
-    let head = tonic::Request::from_parts(metadata(&parts.headers), extensions, ());
+    let head = (metadata(&parts.headers), extensions);
     // Calls inside the process need only the limits that the service sets.
     let mut client = Client::new(grpc).max_decoding_message_size(usize::MAX);
     let Ok(()) = client.ready().await;
@@ -155,13 +155,13 @@ fn metadata(headers: &HeaderMap) -> MetadataMap {
 async fn ask(
     mut client: Client,
     method: &Arc<Method>,
-    head: tonic::Request<()>,
+    (metadata, extensions): (MetadataMap, Extensions),
     values: Values,
 ) -> Result<Response, Response> {
     let message = values.only(|json| encode(method, json)).await;
     let message = message.and_then(|it| it.unwrap_or_else(|| encode(method, b"{}")));
     let message = message.map_err(|it| error(&Status::invalid_argument(it.into_message())))?;
-    let request = head.map(|()| message);
+    let request = tonic::Request::from_parts(metadata, extensions, message);
     if method.gives_stream {
         let answered = client
             .server_streaming(request, method.path.clone(), Erased)
@@ -183,7 +183,7 @@ async fn ask(
 async fn exchange(
     mut client: Client,
     method: &Arc<Method>,
-    head: tonic::Request<()>,
+    (metadata, extensions): (MetadataMap, Extensions),
     mut values: Values,
     is_post: bool,
 ) -> Result<Response, Response> {
@@ -202,7 +202,7 @@ async fn exchange(
     let (end, ended) = oneshot::channel();
     let feeding = {
         let method = Arc::clone(method);
-        tasks::spawn(CallContext::of(head.extensions()).charge(async move {
+        tasks::spawn(CallContext::of(&extensions).charge(async move {
             let last_line = match feed(&method, &mut values, &sender).await {
                 Ok(()) => return,
                 Err(Trouble::Exceeds(limit)) => Some(stream_error_line(&exceeded(limit))),
@@ -221,7 +221,7 @@ async fn exchange(
     };
     // Dropped with the answer: then the service's input ends, and the body is no longer read.
     let guard = (AbortOnDropHandle::new(feeding), kept);
-    let request = head.map(|()| ReceiverStream::new(receiver));
+    let request = tonic::Request::from_parts(metadata, extensions, ReceiverStream::new(receiver));
     let answered = client.streaming(request, method.path.clone(), Erased).await;
     let stream = answered.map_err(|status| stream_error(&status))?;
     let lines = results(stream, Arc::clone(method), guard);

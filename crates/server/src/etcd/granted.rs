@@ -8,6 +8,8 @@ use std::sync::{Mutex, MutexGuard};
 
 use quorate_types::{Principal, Revision, SessionId, SessionKey};
 
+use crate::lock;
+
 /// Beyond this many, the oldest grants are forgotten.
 const GRANTS_MAX: usize = 16_384;
 
@@ -18,7 +20,7 @@ pub(super) struct Granted(Mutex<VecDeque<(SessionKey, Principal)>>);
 impl Granted {
     /// The grants, without the oldest ones that are part of the state at `applied`.
     fn after(&self, applied: Revision) -> MutexGuard<'_, VecDeque<(SessionKey, Principal)>> {
-        let mut grants = self.0.lock().expect("no holder of this lock panics");
+        let mut grants = lock(&self.0);
         while grants
             .front()
             .is_some_and(|(session, _)| session.created <= applied)

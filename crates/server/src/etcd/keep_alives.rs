@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::future::ready;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::Either;
@@ -15,6 +15,7 @@ use tonic::Status;
 
 use super::errors;
 use crate::admission::Counted;
+use crate::lock;
 
 /// Concurrent keep-alives of one stream, and how many leases may be late beside them.
 const TOGETHER: usize = 256;
@@ -53,13 +54,9 @@ enum Tried<T, F> {
 struct Repeats(Arc<Mutex<HashMap<i64, usize>>>);
 
 impl Repeats {
-    fn lock(&self) -> MutexGuard<'_, HashMap<i64, usize>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     /// Counts a request if its lease is late.
     fn add(&self, id: i64) -> bool {
-        self.lock().get_mut(&id).map(|it| *it += 1).is_some()
+        lock(&self.0).get_mut(&id).map(|it| *it += 1).is_some()
     }
 }
 
@@ -85,7 +82,7 @@ async fn try_in_order<T, F: Future<Output = Result<T, Status>>>(
     if repeats.add(id) {
         return Tried::Repeat;
     }
-    repeats.lock().insert(id, 0);
+    lock(&repeats.0).insert(id, 0);
     Tried::Late(id, pending, place)
 }
 
@@ -118,7 +115,7 @@ pub(super) fn answer_all<T: Clone, F: Future<Output = Result<T, Status>>>(
         Tried::Late(id, pending, place) => {
             let repeats = repeats.clone();
             let answer = pending.map(move |answered| {
-                let count = repeats.lock().remove(&id).filter(|it| *it > 0);
+                let count = lock(&repeats.0).remove(&id).filter(|it| *it > 0);
                 Some((answered, count.map(|it| (id, it, place))))
             });
             Either::Right(Either::Right(answer))

@@ -19,6 +19,7 @@ use self::reader::KvReader;
 use crate::admission::Admission;
 use crate::context::CallContext;
 use crate::http::pacer::yield_to_ready;
+use crate::lock;
 use crate::metrics::Metrics;
 use crate::publish::{Publisher, Version};
 use crate::tasks;
@@ -112,7 +113,7 @@ impl KvHub {
 
     fn lock(&self) -> Held<'_> {
         Held {
-            watches: self.watches.lock().expect("no holder of this lock panics"),
+            watches: lock(&self.watches),
             metrics: &self.metrics,
         }
     }

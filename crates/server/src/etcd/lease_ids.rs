@@ -5,7 +5,9 @@
 
 use std::io;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
+
+use crate::lock;
 
 /// Number of ids that follow each random start.
 const RUN: u64 = 1 << 20;
@@ -15,13 +17,9 @@ const RUN: u64 = 1 << 20;
 pub(super) struct LeaseIds(Mutex<Range<u64>>);
 
 impl LeaseIds {
-    fn lock(&self) -> MutexGuard<'_, Range<u64>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     /// An id from 1 to 2^63 - 1 that is almost certainly free.
     pub(super) fn next(&self) -> io::Result<u64> {
-        let mut run = self.lock();
+        let mut run = lock(&self.0);
         if run.is_empty() {
             *run = run_from(crate::clock::random_u64()?);
         }
@@ -30,7 +28,7 @@ impl LeaseIds {
 
     /// An id was taken, so its successors may be, too: continues from another start.
     pub(super) fn skip_run(&self) {
-        *self.lock() = Range::default();
+        *lock(&self.0) = Range::default();
     }
 }
 

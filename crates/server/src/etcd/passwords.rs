@@ -5,7 +5,7 @@
 //! A password in clear text never leaves this process, and is never logged.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -14,6 +14,7 @@ use quorate_types::Principal;
 use tonic::Status;
 
 use crate::admission::{Admission, Origin};
+use crate::lock;
 use crate::tasks;
 
 /// bcrypt ignores the rest of a longer password.
@@ -149,10 +150,6 @@ struct Known {
 }
 
 impl Verified {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], Known>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     fn key_and_digest(password: &str, stored: &Secret) -> ([u8; 32], blake3::Hash) {
         let key = blake3::hash(stored.as_bytes()).into();
         (key, blake3::keyed_hash(&key, password.as_bytes()))
@@ -160,7 +157,7 @@ impl Verified {
 
     fn may_skip_queue(&self, password: &str, stored: &Secret) -> bool {
         let (key, digest) = Self::key_and_digest(password, stored);
-        self.lock().get_mut(&key).is_some_and(|known| {
+        lock(&self.0).get_mut(&key).is_some_and(|known| {
             if known.digest != digest {
                 known.failed_at = Some(Instant::now());
                 return false;
@@ -173,12 +170,15 @@ impl Verified {
 
     fn verify(&self, password: &str, stored: &Secret) -> bool {
         let (key, digest) = Self::key_and_digest(password, stored);
-        if self.lock().get(&key).is_some_and(|it| it.digest == digest) {
+        if lock(&self.0)
+            .get(&key)
+            .is_some_and(|it| it.digest == digest)
+        {
             return true;
         }
         let matches = verify(password, stored);
         if matches {
-            let (mut all, failed_at) = (self.lock(), None);
+            let (mut all, failed_at) = (lock(&self.0), None);
             if all.len() == VERIFIED_MAX {
                 all.clear();
             }
@@ -284,9 +284,7 @@ mod tests {
         assert!(matches("secret", Some(&hash)).await);
         assert!(!matches("secret", Some(&super::hash("changed", 4))).await);
         assert!(
-            passwords
-                .verified
-                .lock()
+            lock(&passwords.verified.0)
                 .values()
                 .all(|it| it.failed_at.is_some())
         );

@@ -6,11 +6,12 @@
 //! end of one in a queue of a thousand wakes one.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, Once, Weak};
+use std::sync::{Arc, Mutex, Once, Weak};
 
 use quorate_coord::kv::{Blob, KvChange, KvStore};
 use tokio::sync::{Notify, mpsc};
 
+use crate::lock;
 use crate::publish::Publisher;
 use crate::tasks;
 
@@ -86,16 +87,12 @@ impl Waiting {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().expect("no holder of this lock panics")
-    }
-
     /// Registers a waiter for the deletion of any of some keys. Look at the newest version *after*
     /// this call: it shows earlier deletions, and later ones wake the waiter.
     pub(crate) fn for_deletion(self: &Arc<Self>, keys: Vec<Blob>) -> Wait {
         self.start();
         let woken = Arc::new(Notify::new());
-        let mut table = self.lock();
+        let mut table = lock(&self.table);
         let id = table.next;
         table.next += 1;
         for key in &keys {
@@ -117,7 +114,7 @@ impl Waiting {
         assert_eq!(prefix.last(), Some(&b'/'), "prefixes are found by slashes");
         self.start();
         let (sender, changes) = mpsc::channel(QUEUE_BATCHES);
-        let mut table = self.lock();
+        let mut table = lock(&self.table);
         let id = table.next;
         table.next += 1;
         let list = table.prefixes.entry(prefix.clone()).or_default();
@@ -135,7 +132,7 @@ impl Waiting {
     fn start(self: &Arc<Self>) {
         self.started.call_once(|| {
             // Earlier changes concern nobody, and there may be millions.
-            self.lock().seen = self.publisher.version().state.kv().revision();
+            lock(&self.table).seen = self.publisher.version().state.kv().revision();
             let mut changes = self.publisher.changes();
             let table = Arc::downgrade(self);
             tasks::spawn(async move {
@@ -161,18 +158,18 @@ impl Waiting {
     /// Wakes the waiters of all changes since the last call.
     fn look(&self, store: &KvStore) {
         let mut batches = Batches::default();
-        let from = self.lock().first_wanted(store);
+        let from = lock(&self.table).first_wanted(store);
         let mut changes = from.into_iter().flat_map(|from| store.changes(from));
         loop {
             let slice = Vec::from_iter(changes.by_ref().take(SLICE_CHANGES));
             if slice.is_empty() {
                 break;
             }
-            self.lock().look(&slice, &mut batches);
+            lock(&self.table).look(&slice, &mut batches);
         }
         let share = |(prefix, batch): (_, Option<_>)| (prefix, batch.map(Changes::from));
         let batches = Vec::from_iter(batches.of.into_iter().map(share));
-        let mut table = self.lock();
+        let mut table = lock(&self.table);
         for (prefix, batch) in &batches {
             match batch {
                 Some(batch) => table.send(prefix, batch),
@@ -267,7 +264,7 @@ impl Wait {
 
 impl Drop for Wait {
     fn drop(&mut self) {
-        let mut table = self.waiting.lock();
+        let mut table = lock(&self.waiting.table);
         for key in &self.keys {
             strike(&mut table.keys, key, self.id);
         }
@@ -292,7 +289,11 @@ impl Follow {
 
 impl Drop for Follow {
     fn drop(&mut self) {
-        strike(&mut self.waiting.lock().prefixes, &self.prefix, self.id);
+        strike(
+            &mut lock(&self.waiting.table).prefixes,
+            &self.prefix,
+            self.id,
+        );
     }
 }
 
@@ -318,7 +319,7 @@ mod tests {
     async fn was_woken(waiting: &Waiting, space: &Space, wait: &Wait) -> bool {
         let newest = space.version().state.kv().revision();
         let looked = async {
-            while waiting.lock().seen < newest {
+            while lock(&waiting.table).seen < newest {
                 tokio::task::yield_now().await;
             }
         };
@@ -431,7 +432,7 @@ mod tests {
         space.delete("a");
         is_woken(&stays).await;
         drop((stays, follows));
-        let table = waiting.lock();
+        let table = lock(&waiting.table);
         assert!(table.keys.is_empty() && table.prefixes.is_empty());
     }
 

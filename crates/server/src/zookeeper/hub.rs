@@ -1,12 +1,13 @@
 //! Keeps the watches of all connections in step with the published version.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use quorate_coord::State;
 use quorate_zookeeper::{ConnectionId, Watches};
 use tokio::sync::Notify;
 
+use crate::lock;
 use crate::publish::Publisher;
 
 #[derive(Default)]
@@ -19,10 +20,6 @@ struct Shared {
 pub(super) struct Hub(Mutex<Shared>);
 
 impl Hub {
-    fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     /// Runs `work` on the newest version, whose events have fired their watches. A read and its
     /// watch are one step under this lock, so no change can fall between them.
     pub(super) fn with<T>(
@@ -30,7 +27,7 @@ impl Hub {
         publisher: &Publisher,
         work: impl FnOnce(&State, &mut Watches) -> T,
     ) -> T {
-        let mut shared = self.lock();
+        let mut shared = lock(&self.0);
         let Shared { watches, wakers } = &mut *shared;
         let (version, news) = publisher.take_tree_news();
         if news.has_gap {
@@ -56,26 +53,28 @@ impl Hub {
     /// The result is notified when the connection has something to do.
     pub(super) fn join(&self, id: ConnectionId, address: SocketAddr) -> Arc<Notify> {
         let waker = Arc::<Notify>::default();
-        self.lock().wakers.insert(id, (Arc::clone(&waker), address));
+        lock(&self.0)
+            .wakers
+            .insert(id, (Arc::clone(&waker), address));
         waker
     }
 
     /// The clients' addresses, sorted.
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
-        let mut addresses = Vec::from_iter(self.lock().wakers.values().map(|(_, at)| *at));
+        let mut addresses = Vec::from_iter(lock(&self.0).wakers.values().map(|(_, at)| *at));
         addresses.sort_unstable();
         addresses
     }
 
     pub(super) fn leave(&self, id: ConnectionId, release: impl FnOnce(&mut Watches)) {
-        let mut shared = self.lock();
+        let mut shared = lock(&self.0);
         shared.wakers.remove(&id);
         release(&mut shared.watches);
     }
 
     /// The numbers of connections and of watches.
     pub(super) fn usage(&self) -> (usize, usize) {
-        let shared = self.lock();
+        let shared = lock(&self.0);
         (shared.wakers.len(), shared.watches.count())
     }
 }

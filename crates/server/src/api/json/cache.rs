@@ -12,6 +12,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
 
 use super::Answer;
+use crate::lock;
 
 const THREADS_MAX: usize = 2;
 const NICENESS: i32 = 10;
@@ -70,7 +71,7 @@ fn render(mut answer: Value, made_at: Instant) -> String {
 
 impl Cache {
     fn kept(&self) -> MutexGuard<'_, BTreeMap<String, Kept>> {
-        let mut kept = self.kept.lock().expect("no holder of this lock panics");
+        let mut kept = lock(&self.kept);
         kept.retain(|_, it| it.made_at.elapsed() < it.lasts);
         kept
     }

@@ -2,7 +2,7 @@
 //! into a buffer that its stream keeps.
 
 use std::future::{Ready, ready};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::http;
@@ -24,6 +24,7 @@ use crate::context::CallContext;
 use crate::etcd::Etcd;
 use crate::etcd::dispatch::grpc;
 use crate::etcd::kv_hub::reader::MEMORY_WAIT_MAX;
+use crate::lock;
 
 /// Most messages that are ready together and share a piece.
 const BATCH_MAX: usize = 64;
@@ -71,12 +72,8 @@ type Reserved = (Bytes, Option<Counted>);
 pub(crate) struct Mailbox(Arc<Mutex<Option<Reserved>>>);
 
 impl Mailbox {
-    fn lock(&self) -> MutexGuard<'_, Option<Reserved>> {
-        self.0.lock().expect("no holder of this lock panics")
-    }
-
     pub(crate) fn take(&self) -> Option<Reserved> {
-        self.lock().take()
+        lock(&self.0).take()
     }
 }
 
@@ -117,7 +114,7 @@ impl Sending {
             let mut answer = answer?;
             if let Some(mailbox) = &self.gateway {
                 let memory = reserve_json(&self.admission, &answer).await?;
-                *mailbox.lock() = Some((std::mem::take(&mut answer).into_bytes(), memory));
+                *lock(&mailbox.0) = Some((std::mem::take(&mut answer).into_bytes(), memory));
             }
             self.read_ahead.extend(answer.piece_memory.take());
             self.pieces.push(answer)?;
