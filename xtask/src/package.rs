@@ -28,7 +28,6 @@ pub(crate) fn run() -> anyhow::Result<()> {
     }
     finish(&mut cargo(&[
         "build",
-        "--no-default-features",
         "--profile",
         PROFILE,
         "--locked",
