@@ -20,9 +20,11 @@
 //!   dropped, since no rule reads it. So are the key space, the audit log, and the revision that
 //!   outdates previews of a loss, which no command of the model reads.
 //!
-//! One rule can merge states with different futures: of the times when a voter was seen and a
-//! successor failed, only "in this tick" or "earlier" is kept. Both count for ten minutes, which
-//! would multiply the states by 600 each. The simulator covers their lapse.
+//! Two rules can merge states with different futures, and leave those to the simulator:
+//!
+//! - Of the times when a voter was seen and a successor failed, only "in this tick" or "earlier" is
+//!   kept. Both count for ten minutes, which would multiply the states by 600 each.
+//! - When contenders joined and left is dropped. Only polls of a group without writes ask that.
 
 use std::fmt::Display;
 use std::hash::Hasher as _;
@@ -67,6 +69,7 @@ fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
         ("Header", "applied_index" | "applied_term" | "revision" | "cluster_time")
         | ("sessions" | "groups", "last")
         | ("kv" | "audit", _)
+        | ("groups", "turnovers")
         | ("PollMemory", "changed")
         | ("SessionKey" | "GroupKey", "created")
         | ("TenureId", "incarnation")
@@ -81,9 +84,9 @@ fn rule(of: &str, field: &str, scale: &Scale) -> Rule {
         | ("Tenure", "holder" | "asked" | "reports")
         | ("Node" | "Successor" | "FaultReport", "session")
         | ("SessionKey", "id") => Rule::Session,
-        ("groups", "by_id" | "polls" | "turnovers" | "troubles")
-        | ("Group", "id")
-        | ("Sweep", "cursor") => Rule::Group,
+        ("groups", "by_id" | "polls" | "troubles") | ("Group", "id") | ("Sweep", "cursor") => {
+            Rule::Group
+        }
         ("Trouble", "failed") => Rule::Failure,
         ("Voter", "seen_at") | ("PollMemory", "displaced_at") => Rule::Ago(1),
         ("Balance", "cursor") => Rule::Cursor,
