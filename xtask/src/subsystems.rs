@@ -45,7 +45,7 @@ const SERVER: Layers = Layers {
         port server",
     shared: &[],
     top: &["lib"],
-    common: &["VERSION"],
+    common: &["VERSION", "lock"],
 };
 
 /// More would mean that a subsystem's behaviour has moved to `State`.
