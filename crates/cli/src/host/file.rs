@@ -228,6 +228,7 @@ impl HostsFile {
         &self,
         profile: &Profile,
         directory: &StateDir,
+        feature_level_max: Option<u32>,
     ) -> anyhow::Result<ServerConfig> {
         let tls = TlsFile {
             cert: Some(directory.identity()),
@@ -245,6 +246,7 @@ impl HostsFile {
             found_with: Some(FoundWith::All),
             client_tls: tls.clone(),
             peer_tls: tls,
+            feature_level_max,
             ..ConfigFile::default()
         };
         Ok(file.resolve()?)

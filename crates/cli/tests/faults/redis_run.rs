@@ -25,6 +25,8 @@ struct Site {
     server_ports: [String; 2],
     /// The line that `redis fence` has printed.
     load_module: String,
+    /// For `redis run`.
+    environment: Vec<(&'static str, &'static str)>,
     directory: tempfile::TempDir,
 }
 
@@ -52,6 +54,7 @@ impl Site {
                 format!("--peer-port={}", ports[3]),
             ],
             load_module: run(quorate().args(["redis", "fence"]).arg(module)).ok(),
+            environment: Vec::new(),
             directory,
         }
     }
@@ -129,6 +132,7 @@ impl Site {
     fn start_manager(&mut self, n: usize) {
         let log = self.home(n).with_added_extension("log");
         let mut command = self.command(n, &["redis", "run", "--host", HOSTS[n]]);
+        command.envs(self.environment.iter().copied());
         let process = quorate_kit::Process::spawn_logged(&mut command, &log).unwrap();
         self.managers[n] = Some(Process(process));
     }
@@ -272,6 +276,7 @@ fn hosts_go_on_from_the_files_of_the_last_release() {
     )
     .unwrap();
     std::fs::set_permissions(site.file(), std::fs::Permissions::from_mode(0o600)).unwrap();
+    site.environment = vec![("QUORATE_FEATURE_LEVEL_MAX", "4")];
     ALL.for_each(|n| site.start_host(n));
     eventually("the set is still paused", || {
         let status = site.run(0, &["redis", "status", "cache"]);
@@ -280,7 +285,22 @@ fn hosts_go_on_from_the_files_of_the_last_release() {
     site.run(0, &["redis", "resume", "cache"]).ok();
     site.wait_well();
     site.write("c");
-    site.assert_keys(&["a", "b", "c"]);
+    let status = site.run(0, &["status"]).ok();
+    assert!(
+        status.contains("feature level 4; 5 is possible"),
+        "{status}"
+    );
+
+    site.environment.clear();
+    site.managers = Default::default();
+    ALL.for_each(|n| site.start_manager(n));
+    eventually("the level rises", || {
+        let status = site.run(0, &["status"]);
+        status.out.contains("feature level 5").then_some(())
+    });
+    site.wait_well();
+    site.write("d");
+    site.assert_keys(&["a", "b", "c", "d"]);
 }
 
 #[test]

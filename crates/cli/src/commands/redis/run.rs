@@ -33,6 +33,10 @@ pub(super) struct RunArgs {
     /// Which of the file's hosts this is; by default the one with an address of this machine.
     #[arg(long)]
     host: Option<String>,
+    /// Highest feature level to which this host lets the cluster rise; the current level keeps a
+    /// downgrade possible.
+    #[arg(long, value_name = "LEVEL")]
+    feature_level_max: Option<u32>,
     #[command(flatten)]
     log: agent::LogArgs,
 }
@@ -130,7 +134,8 @@ impl RunArgs {
             tracing::warn!("`{}`: {slip}", self.config.display());
         }
         crate::commands::server::tune_process();
-        let mut server = EmbeddedServer::prepare(&context, &file, &profile).await?;
+        let config = file.server_config(&profile, &directory, self.feature_level_max)?;
+        let mut server = EmbeddedServer::prepare(&context, &file, &host, config).await?;
         let agent = match file.without_redis.contains(&host) {
             true => {
                 let mut stops = StopSignals::listen()?;

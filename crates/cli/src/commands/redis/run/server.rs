@@ -17,7 +17,7 @@ use crate::commands::server::join::initial_members;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
-use crate::host::{HostsFile, Profile, StateDir};
+use crate::host::{HostsFile, StateDir};
 
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -40,11 +40,11 @@ impl EmbeddedServer {
     pub(super) async fn prepare(
         context: &Context,
         file: &HostsFile,
-        profile: &Profile,
+        host: &str,
+        config: ServerConfig,
     ) -> anyhow::Result<Self> {
-        let (host, directory) = (&profile.host, context.state_dir());
+        let directory = context.state_dir();
         let others = Vec::from_iter(file.others(host).map(|other| file.endpoint(other)));
-        let config = file.server_config(profile, &directory)?;
         if !directory.member_mark().exists() {
             let own = context.client_of(&[file.endpoint(host)])?;
             if own.status_of_all(ASK_TIMEOUT).await[0].1.is_ok() {
@@ -61,7 +61,7 @@ impl EmbeddedServer {
             config,
             directory,
             member: NewMember {
-                name: host.clone(),
+                name: host.to_owned(),
                 peer_address: file.peer_address(host),
                 client_address: file.client_address(host),
                 region: String::new(),
