@@ -209,6 +209,7 @@ fn options_of_a_set_outlast_updates_of_its_shard_and_the_rise_to_level_5() {
     let shard = |cluster: &Cluster| json(cluster, "group show db/0000")["group"].clone();
     run(&cluster, "shards create db --count 1");
     run(&cluster, "redis recovery db automatic");
+    run(&cluster, "audit on");
     for (level, zone) in [(4, "a"), (5, "b")] {
         eventually("the level is in force", || {
             (json(&cluster, "status")["feature_level"]["in_force"] == level).then_some(())
@@ -234,4 +235,8 @@ fn options_of_a_set_outlast_updates_of_its_shard_and_the_rise_to_level_5() {
             cluster.wait_ready();
         }
     }
+    eventually("the shard's history has the pause", || {
+        let history = run(&cluster, "audit group db/0000");
+        history.contains("change the options of set").then_some(())
+    });
 }

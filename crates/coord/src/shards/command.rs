@@ -100,7 +100,10 @@ impl Subcommand for ShardCommand {
                 Some((what, subjects))
             }
             Self::UpdateOptions { set, .. } => {
-                let subjects = vec![Subject::Group(set.clone())];
+                // The history of a managed database is that of its only shard.
+                let first = GroupName::new(&format!("{set}/0000")).ok();
+                let names = [set.clone()].into_iter().chain(first);
+                let subjects = names.map(Subject::Group).collect();
                 Some((Message::UpdateSetOptions { set: set.clone() }, subjects))
             }
             Self::AcceptLoss { name, .. } => {
