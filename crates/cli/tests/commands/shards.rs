@@ -228,6 +228,13 @@ fn options_of_a_set_outlast_updates_of_its_shard_and_the_rise_to_level_5() {
         run(&cluster, "redis resume db");
         let options = &shard(&cluster)["options"];
         assert_eq!([&options["is_paused"], &options["recovers"]], [false, true]);
+        run(
+            &cluster,
+            "group update db/0000 --prefer quorate/paused=true",
+        );
+        let options = &shard(&cluster)["options"];
+        assert_eq!([&options["is_paused"], &options["recovers"]], [true, true]);
+        run(&cluster, "redis resume db");
         if level == 4 {
             cluster.kill_server(0);
             cluster.environment.clear();

@@ -12,7 +12,7 @@ use crate::error::Error;
 
 impl Client {
     /// Replaces a group's spec, provided that it was last changed at `expected`. A shard keeps the
-    /// options of its set.
+    /// options of its set, except those for which the spec has a label.
     ///
     /// # Errors
     /// `Conflict`: it was changed since; read it again. `Invalid`: no such group, or the spec is
@@ -27,7 +27,9 @@ impl Client {
         if number.is_some_and(|number| number.len() >= 4 && number.parse::<u32>().is_ok()) {
             let shard = self.get_group(group).await?.group;
             if !shard.options.is_default() {
-                shard.options.write_labels(&mut spec);
+                let mut labelled = shard.spec;
+                shard.options.write_labels(&mut labelled);
+                spec.keep_reserved_labels(&labelled);
                 expected = expected.or(Some(shard.spec_revision));
             }
         }
