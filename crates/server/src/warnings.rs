@@ -5,8 +5,9 @@ pub(crate) mod links;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use quorate_coord::FEATURE_LEVEL_MIN;
 use quorate_replica::{PlannerFault, Status};
-use quorate_types::LogIndex;
+use quorate_types::{LogIndex, Revision};
 use quorate_wire::api::Warning;
 
 use crate::audit::AuditView;
@@ -47,6 +48,7 @@ impl ServerWarnings {
             (status.state_differs).then(|| Warning::new("state_differs", differs.to_owned())),
             (damaged_at.filter(|it| it.elapsed() < DAMAGE_SHOWN))
                 .map(|_| Warning::new("disk_damaged", rots.to_owned())),
+            self.of_level(status),
             status.planner_fault.map(of_planner),
             self.replica
                 .calls
@@ -80,6 +82,20 @@ impl ServerWarnings {
         let links = self.of_links(status);
         let warnings = warnings.into_iter().flatten().chain(links);
         warnings.chain(self.of_zookeeper()).collect()
+    }
+
+    /// A leader of this release raises the level at once, so only an older one keeps it this low.
+    fn of_level(&self, status: &Status) -> Option<Warning> {
+        let state = &self.replica.version().state;
+        let (level, applied) = (state.feature_level(), state.applied_index());
+        let is_current = status.leader.is_some() && applied >= status.commit;
+        let has_data = state.revision() > Revision::ZERO;
+        (level < FEATURE_LEVEL_MIN && is_current && has_data).then(|| {
+            let message = format!(
+                "it serves no client, because the cluster is at feature level {level}; see docs/guides/upgrading.md#older-clusters"
+            );
+            Warning::new("level_too_low", message)
+        })
     }
 
     fn of_zookeeper(&self) -> Vec<Warning> {
