@@ -17,7 +17,7 @@ use quorate_types::ReplicaId;
 mod dial;
 mod frame;
 mod handshake;
-mod impostor;
+mod last_refusal;
 mod levels;
 mod link;
 mod listen;
@@ -63,7 +63,7 @@ pub(crate) struct Peers {
     /// Servers tell each other how full it is.
     pub(crate) memory: Arc<Memory>,
     pub(crate) own_trouble: trouble::Trouble,
-    pub(crate) impostor: impostor::Impostor,
+    pub(crate) last_refusal: last_refusal::LastRefusal,
     /// Set when this server hands its leadership over, so that this counts as no lost election.
     pub(crate) has_handed_over: AtomicBool,
 }
@@ -83,7 +83,7 @@ impl Peers {
             links: RwLock::default(),
             memory,
             own_trouble: trouble::Trouble::default(),
-            impostor: impostor::Impostor::default(),
+            last_refusal: last_refusal::LastRefusal::default(),
             has_handed_over: AtomicBool::new(false),
         }
     }

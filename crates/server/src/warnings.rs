@@ -66,7 +66,7 @@ impl ServerWarnings {
             (self.introduction.probation.describe()).map(|it| Warning::new("not_founded", it)),
             (self.introduction.is_survivor())
                 .then(|| Warning::new("majority_lost", crate::peer::SURVIVOR.to_owned())),
-            (self.peers.impostor.describe()).map(|it| Warning::new("peer_refused", it)),
+            (self.peers.last_refusal.describe()).map(|it| Warning::new("peer_refused", it)),
             (self
                 .introduction
                 .tls_rollout
@@ -87,7 +87,7 @@ impl ServerWarnings {
     /// A leader of this release raises the level at once, so only an older one keeps it this low.
     fn of_level(&self, status: &Status) -> Option<Warning> {
         let state = &self.replica.version().state;
-        let (level, applied) = (state.feature_level(), state.applied_index());
+        let (level, applied) = (state.feature_level(), state.applied().0);
         let is_current = status.leader.is_some() && applied >= status.commit;
         let has_data = state.revision() > Revision::ZERO;
         (level < FEATURE_LEVEL_MIN && is_current && has_data).then(|| {

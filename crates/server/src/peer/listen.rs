@@ -270,7 +270,11 @@ impl PeerListener {
             Err(refused) => {
                 match refused {
                     RefusedPeer::DiskChanged { peer, .. }
-                    | RefusedPeer::OtherEpoch { peer, .. } => {
+                    | RefusedPeer::OtherEpoch { peer, .. }
+                    | RefusedPeer::OlderRelease { member: peer, .. }
+                    | RefusedPeer::BelowMinimum { member: peer, .. }
+                        if peer != self.introduction.own =>
+                    {
                         self.refuse_process(peer, address, &refused);
                     }
                     _ => self.refuse(refused.label(), address, &refused),
@@ -285,7 +289,7 @@ impl PeerListener {
 
     /// Refuses a process that has this member's identity.
     fn refuse_process(&self, member: ReplicaId, address: SocketAddr, why: &RefusedPeer) {
-        self.peers.impostor.note(member, address.ip(), why);
+        self.peers.last_refusal.note(member, address.ip(), why);
         self.refuse(why.label(), address, why);
     }
 

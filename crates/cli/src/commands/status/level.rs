@@ -44,8 +44,8 @@ impl Level {
             let answer = answers.iter().find(|of| of.id == member);
             let why = match answer {
                 None => Why::NoAnswer,
+                Some(of) if of.feature_level_allowed < of.feature_level_known => Why::Operator,
                 Some(of) if of.feature_level_known < possible => Why::OlderRelease,
-                Some(of) if of.feature_level_allowed < possible => Why::Operator,
                 Some(_) => return None,
             };
             let member = super::name(best, member);
