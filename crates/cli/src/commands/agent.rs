@@ -34,14 +34,18 @@ pub(crate) struct LogArgs {
 
 impl LogArgs {
     /// Without a filter, it logs the agent's own lines, and what `others` selects.
-    pub(crate) fn start(&self, others: &str) -> anyhow::Result<Log> {
-        let filter = match &self.log_filter {
-            Some(text) => Filter::parse(text).map_err(Failure::usage)?,
-            None => Filter {
+    fn filter(&self, others: &str) -> Result<Filter, Failure> {
+        match &self.log_filter {
+            Some(text) => Filter::parse(text).map_err(Failure::usage),
+            None => Ok(Filter {
                 directives: format!("{others},quorate_agent=info,quorate::commands=info"),
                 slips: Vec::new(),
-            },
-        };
+            }),
+        }
+    }
+
+    pub(crate) fn start(&self, others: &str) -> anyhow::Result<Log> {
+        let filter = self.filter(others)?;
         let format = match self.log_json {
             Some(true) => Format::Json,
             _ => Format::Table,
@@ -74,7 +78,8 @@ impl AgentArgs {
         let config = read_config(&self.config)?;
         if self.check_config {
             let path = self.config.display();
-            input::refuse_slips(config.slips().map(|slip| format!("`{path}`: {slip}")))?;
+            let slips = config.slips().map(|slip| format!("`{path}`: {slip}"));
+            input::refuse_slips(slips.chain(self.log.filter(LOG_FILTER)?.slips))?;
             for warning in config.warnings(context.endpoints()) {
                 output::note(format!("warning: `{path}`: {warning}"));
             }

@@ -32,6 +32,18 @@ fn a_server_takes_units_in_its_file_and_in_flags() {
 }
 
 #[test]
+fn the_check_of_an_agent_refuses_an_unknown_log_level() {
+    let check = [
+        "agent",
+        "--log-filter=warning",
+        "--check-config",
+        "--config",
+    ];
+    with_file(&check, "node = 'n1'\n[commands.nothing]\nrun = ['true']\n")
+        .fails(2, "`log_filter` is `warning`");
+}
+
+#[test]
 fn the_check_of_a_server_names_the_line_of_a_mistake() {
     for (more, cause) in [
         (
