@@ -276,8 +276,8 @@ pub(super) fn poll_block(block: &coord::PollBlock) -> String {
             format!("{node} has the newest data, but failed here or lacks a label")
         }
         PollBlock::ChangedAfterSnapshot(node) => format!(
-            "{node} knows of a move, split or merge after the restored snapshot, so other nodes or \
-             shards may have newer data"
+            "{node} knows of changed members, a split or a merge after the restored snapshot, so \
+             other nodes or shards may have newer data"
         ),
         PollBlock::TokenAhead(node) => format!(
             "{node} has data of a later token than this cluster's, so an earlier restore had the \
