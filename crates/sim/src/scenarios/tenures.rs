@@ -246,11 +246,11 @@ pub(super) const ROLLING_WORK: Scenario = Scenario {
                 power: false,
                 down: ms(700),
             };
-            again(ms(2_000 + server as u64 * 1_500), ms(4_500), 2, &crash)
+            again(ms(2_000 + server as u64 * 1_500), ms(4_500), 8, &crash)
         };
         let mut setup = peaceful(3, together((0..3).map(kill)));
         setup.operates = true;
-        setup.faulty_for = ms(14_000);
+        setup.faulty_for = ms(41_000);
         setup
     },
     shows: |stats| {
