@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_coord::FEATURE_LEVEL_MIN;
 use quorate_replica::{PlannerFault, Status};
-use quorate_types::{LogIndex, Revision};
+use quorate_types::LogIndex;
 use quorate_wire::api::Warning;
 
 use crate::audit::AuditView;
@@ -16,6 +16,7 @@ use crate::replica::ReplicaHandle;
 use crate::threads::laggard::too_far_behind;
 use crate::tls::Ports;
 use crate::upkeep;
+use crate::witness;
 use crate::zookeeper::ZooKeeperPort;
 
 /// How long damage on the disk is named, even if it was repaired.
@@ -89,8 +90,8 @@ impl ServerWarnings {
         let state = &self.replica.version().state;
         let (level, applied) = (state.feature_level(), state.applied().0);
         let is_current = status.leader.is_some() && applied >= status.commit;
-        let has_data = state.revision() > Revision::ZERO;
-        (level < FEATURE_LEVEL_MIN && is_current && has_data).then(|| {
+        let has_state = witness::refusal(&self.replica).is_none();
+        (level < FEATURE_LEVEL_MIN && is_current && has_state).then(|| {
             let message = format!(
                 "it serves no client, because the cluster is at feature level {level}; see docs/guides/upgrading.md#older-clusters"
             );
