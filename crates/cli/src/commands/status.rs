@@ -285,6 +285,11 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
         ..Asked::default()
     };
     match answer {
+        // A witness refuses the other calls, and the client would repeat them until its timeout.
+        Ok(status) if (status.members.iter()).any(|of| of.id == status.id && of.witness) => {
+            asked.status = Some(status);
+            asked.cluster_identity = client.identity();
+        }
         Ok(status) => {
             let (warnings, tree) = tokio::join!(
                 tokio::time::timeout(timeout, client.warnings()),

@@ -568,7 +568,11 @@ fn two_servers_and_a_witness_outlive_the_leader() {
     for arguments in [&["kv", "get", "large/7"][..], &["group", "list"]] {
         get(&witness, arguments).fails(5, "is a witness, which holds no state");
     }
-    assert!(get(&witness, &["status"]).ok().contains("witness"));
+    let status = get(&witness, &["status", "--only-endpoints"]).ok();
+    assert!(
+        status.contains("witness") && !status.contains("too slow"),
+        "{status}"
+    );
     // The witness's vote and log are enough for the other server.
     let load = Load::start(&all.endpoints);
     load.goes_on();
