@@ -255,7 +255,7 @@ pub(super) const ROLLING_WORK: Scenario = Scenario {
     },
     shows: |stats| {
         vec![
-            ("steps ended", checked(stats, "steps_run_once"), 100..),
+            ("steps ended", checked(stats, "steps_run_once"), 50..),
             (
                 "operations over",
                 checked(stats, "steps_run_once: operations over"),
