@@ -184,6 +184,15 @@ impl Journal {
         Ok(Some(lock))
     }
 
+    /// Like [`Self::try_lock`], but only says whether a command still runs.
+    pub(crate) fn is_in_use(&self) -> io::Result<bool> {
+        match self.try_lock()? {
+            // Closing is not enough: a child that is just being started shares the open file.
+            Some(lock) => lock.unlock().map(|()| false),
+            None => Ok(true),
+        }
+    }
+
     /// The processes in the session that the lock names, and its command's token.
     fn leftovers(&self) -> io::Result<Option<(Vec<Pid>, String)>> {
         let owner = fs::read_to_string(self.directory.join("lock"))?;

@@ -81,7 +81,7 @@ impl Agent {
         // A command that is being stopped, or cannot be, may still take the node down.
         let is_idle = Arc::strong_count(&self.running) == 1;
         let mut health = match &config.health {
-            _ if is_idle && matches!(self.journal.try_lock(), Ok(None)) => {
+            _ if is_idle && matches!(self.journal.is_in_use(), Ok(true)) => {
                 NodeHealth::Failing(STILL_RUNS.into())
             }
             Some(command) => probe(command, &self.node).await,
@@ -195,7 +195,7 @@ impl Agent {
     /// Works until the session is over, or a call is refused.
     async fn work(self: &Arc<Self>) -> Result<(), Error> {
         // Kills what a lost supervisor has left, which could still take the node down.
-        drop(self.journal.try_lock());
+        drop(self.journal.is_in_use());
         let since = self.make_offer().await?;
         self.was_accepted.store(true, Ordering::SeqCst);
         if let Err(error) = self.journal.begin_at(since) {

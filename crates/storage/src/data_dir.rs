@@ -69,6 +69,13 @@ pub struct DataDir {
     lock: File,
 }
 
+impl Drop for DataDir {
+    fn drop(&mut self) {
+        // Closing is not enough: a child that is just being started shares the open file.
+        let _ = self.lock.unlock();
+    }
+}
+
 impl DataDir {
     /// Opens a directory that belongs to this cluster and member, or creates it with that identity.
     /// An existing directory keeps its disk id.

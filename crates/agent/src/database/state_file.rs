@@ -65,6 +65,13 @@ impl StateFile {
     }
 }
 
+impl Drop for StateFile {
+    fn drop(&mut self) {
+        // Closing is not enough: a child that is just being started shares the open file.
+        let _ = self.lock.unlock();
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,6 +106,14 @@ mod tests {
         let before = [space(&path), space(&path.with_extension("spare"))];
         file.write(&stored).unwrap();
         assert_eq!([space(&path.with_extension("spare")), space(&path)], before);
+    }
+
+    #[test]
+    fn the_lock_ends_with_its_owner_although_a_starting_child_shares_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("db.json");
+        let (file, stored) = StateFile::open(&path).unwrap();
+        let _inherited = file.lock.try_clone().unwrap();
         assert!(StateFile::open(&path).is_err());
         drop(file);
         assert_eq!(StateFile::open(&path).unwrap().1, stored);
