@@ -34,7 +34,7 @@ pub fn node_of(agent: &str, set: &str) -> String {
 /// The only shard of a database's set, if that name is valid.
 #[must_use]
 pub fn shard_of(set: &GroupName) -> Option<GroupName> {
-    GroupName::new(&format!("{set}/0000")).ok()
+    set.shard(0).ok()
 }
 
 /// What a runner shows.

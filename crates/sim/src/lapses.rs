@@ -35,7 +35,7 @@ fn subject(command: &Command, state: &State) -> String {
                 .sets()
                 .find(|it| it.0 == set)
                 .map(|it| &it.1.spec);
-            let first = GroupName::new(&format!("{set}/0000")).ok();
+            let first = set.shard(0).ok();
             format!("{spec:?} {:?}", first.as_ref().map(identity))
         }
         Command::Access {

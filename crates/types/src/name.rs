@@ -134,6 +134,17 @@ name! {
     /// A group's name: a path such as `orders/0042`.
     GroupName
 }
+
+impl GroupName {
+    /// The group of this set's shard with that number. A managed database has only shard 0.
+    ///
+    /// # Errors
+    /// If the set's name leaves no room for the number.
+    pub fn shard(&self, number: u32) -> Result<Self, NameError> {
+        Self::new(&format!("{self}/{number:04}"))
+    }
+}
+
 name! {
     /// The name of a node of the service, unique among live sessions.
     NodeName

@@ -165,11 +165,11 @@ impl HostsFile {
             }
         }
         for set in self.databases.keys() {
-            let shard = format!("{set}/0000");
-            quorate_types::GroupName::new(&shard).map_err(|error| format!("`{set}`: {error}"))?;
             if set.is_empty() || set.contains(char::is_whitespace) {
                 return Err(format!("`{set}` is no name for a set: write one word"));
             }
+            let shard = quorate_types::GroupName::new(set).and_then(|set| set.shard(0));
+            shard.map_err(|error| format!("`{set}`: {error}"))?;
         }
         (self.authority().map(drop)).map_err(|error| format!("{error:#}"))
     }

@@ -19,7 +19,7 @@ impl Policy<'_> {
             ..Basis::default()
         };
         // It has the lowest slots, so no merge ends it.
-        let first_shard = |set: &GroupName| GroupName::new(&format!("{set}/0000")).ok();
+        let first_shard = |set: &GroupName| set.shard(0).ok();
         let of_set = |set: &GroupName| Basis {
             spec: self.shards.labelled_spec(set),
             ..first_shard(set)

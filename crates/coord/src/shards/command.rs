@@ -101,7 +101,7 @@ impl Subcommand for ShardCommand {
             }
             Self::UpdateOptions { set, .. } => {
                 // The history of a managed database is that of its only shard.
-                let first = GroupName::new(&format!("{set}/0000")).ok();
+                let first = set.shard(0).ok();
                 let names = [set.clone()].into_iter().chain(first);
                 let subjects = names.map(Subject::Group).collect();
                 Some((Message::UpdateSetOptions { set: set.clone() }, subjects))

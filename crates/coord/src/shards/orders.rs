@@ -485,5 +485,6 @@ impl ShardWriter<'_> {
 }
 
 fn shard_name(set: &GroupName, number: u32) -> GroupName {
-    GroupName::new(&format!("{set}/{number:04}")).expect("the set's name leaves room for it")
+    set.shard(number)
+        .expect("the set's name leaves room for it")
 }

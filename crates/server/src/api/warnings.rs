@@ -96,7 +96,7 @@ pub(super) fn of_restore(version: &Version) -> Option<Warning> {
 /// Each set with its first shard, which is the only one of a managed database.
 pub(super) fn first_shards(state: &State) -> impl Iterator<Item = (&GroupName, &Group)> {
     state.shards().sets().filter_map(|(set, _)| {
-        let shard = GroupName::new(&format!("{set}/0000")).ok()?;
+        let shard = set.shard(0).ok()?;
         Some((set, state.group(&shard)?))
     })
 }
