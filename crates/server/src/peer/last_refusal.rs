@@ -19,18 +19,8 @@ pub(crate) struct LastRefusal(ArcSwapOption<(Instant, String)>);
 
 impl LastRefusal {
     pub(super) fn note(&self, member: ReplicaId, host: IpAddr, why: &RefusedPeer) {
-        if matches!(
-            why,
-            RefusedPeer::Clone { .. }
-                | RefusedPeer::DiskChanged { .. }
-                | RefusedPeer::OtherEpoch { .. }
-                | RefusedPeer::OtherOrigin
-                | RefusedPeer::OlderRelease { .. }
-                | RefusedPeer::BelowMinimum { .. }
-        ) {
-            let text = format!("it refuses server {member} at {host}: {why}");
-            self.0.store(Some(Arc::new((Instant::now(), text))));
-        }
+        let text = format!("it refuses server {member} at {host}: {why}");
+        self.0.store(Some(Arc::new((Instant::now(), text))));
     }
 
     /// The text of the warning, or `None` if no such process was refused within [`SHOWN`].

@@ -248,11 +248,12 @@ impl PeerListener {
                     .await
                     .ok()?;
                 let frame = read_hello(&mut *stream).await.ok()?;
-                let read = Process::read(&frame).and_then(|(it, _)| {
-                    self.introduction.check_origin(it).map(|()| it.incarnation)
-                });
-                let read = read.inspect_err(|why| self.refuse_process(theirs.from, address, why));
-                let process = read.ok()?;
+                let (process, _) = Process::read(&frame)
+                    .inspect_err(|why| self.refuse(why.label(), address, why))
+                    .ok()?;
+                (self.introduction.check_origin(process))
+                    .inspect_err(|why| self.refuse_process(theirs.from, address, why))
+                    .ok()?;
                 // A dialler sends this frame only once it has accepted this server's disk.
                 self.introduction.probation.note(theirs.from, false);
                 if tls.is_some() {
@@ -264,17 +265,19 @@ impl PeerListener {
                     peer: theirs.from,
                     lane,
                     level: theirs.features.1,
-                    process,
+                    process: process.incarnation,
                 })
             }
             Err(refused) => {
                 match refused {
+                    // Here this server is the one that lags.
+                    RefusedPeer::OlderRelease { member, .. } if member == self.introduction.own => {
+                        self.refuse(refused.label(), address, &refused);
+                    }
                     RefusedPeer::DiskChanged { peer, .. }
                     | RefusedPeer::OtherEpoch { peer, .. }
                     | RefusedPeer::OlderRelease { member: peer, .. }
-                    | RefusedPeer::BelowMinimum { member: peer, .. }
-                        if peer != self.introduction.own =>
-                    {
+                    | RefusedPeer::BelowMinimum { member: peer, .. } => {
                         self.refuse_process(peer, address, &refused);
                     }
                     _ => self.refuse(refused.label(), address, &refused),
