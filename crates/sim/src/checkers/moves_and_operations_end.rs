@@ -85,7 +85,11 @@ impl Endings {
                     .all(|it| it.phase == ReplicaPhase::Hosted);
                 let is_complete = expected.contains(&copies);
                 let rests = is_hosted && shard.merges_into.is_none() && is_complete;
-                if !rests && !waits_for_full_node(state, shard) {
+                // Both shards of a merge stay on their nodes for as long as it waits.
+                let shards = state.shard_reader().iter().map(|(_, other)| other);
+                let merging = shards.filter(|other| other.merges_into.as_ref() == Some(name));
+                let mut bound = merging.chain([shard]);
+                if !rests && !bound.any(|it| waits_for_full_node(state, it)) {
                     self.shards.insert(name.clone());
                     return unfinished(format!(
                         "{name} is on {copies} disks, and should rest on {expected:?}: {shard:?}, {:?}",
