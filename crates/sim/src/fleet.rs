@@ -36,12 +36,13 @@ const PAUSE_MS_MAX: u64 = 600_000;
 const LEADERLESS_MS_MAX: u64 = 1_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 25] = [
+pub const EXPECTED: [&str; 26] = [
     LEADER_CHANGES,
     "new leading servers while a step runs",
     "services stopped by steps",
     "services stopped beside a failed one",
     "services stopped by an undo",
+    "restarts that are done",
     "steps interrupted",
     "compactions",
     "steps confirmed",
@@ -256,6 +257,7 @@ impl World {
             match notice {
                 Notice::Committed(committed) => {
                     self.check_successor(&committed.before)?;
+                    self.check_returns(&committed.before)?;
                     self.fail_announced(&committed);
                     self.follow_order(&committed);
                     self.follow_steps(&committed.before);

@@ -55,6 +55,31 @@ impl World {
         }
     }
 
+    /// A step that has stopped its service is not done while that is still down.
+    pub(super) fn check_returns(&mut self, before: &State) -> Verdict {
+        let mut returned = Vec::new();
+        for (number, operation) in self.state().operations().iter() {
+            let old = before.operations().iter().find(|(old, _)| *old == number);
+            let steps = operation.steps.iter().zip(operation.plan.steps());
+            for ((step, planned), old) in steps.zip(old.into_iter().flat_map(|it| &it.1.steps)) {
+                let ends = old.phase == StepPhase::Returning && step.phase == StepPhase::Done;
+                if ends && planned.run == "restart" && self.sees_services() {
+                    returned.extend(step.node.clone());
+                }
+            }
+        }
+        for name in returned {
+            let host = self.hosts.iter().find(|host| host.name == name);
+            let down = host.and_then(|host| host.down);
+            if down.is_some_and(|down| down.is_by_step && down.until_ms > self.now_ms) {
+                let what = format!("the restart of {name} is done, but its service is not back");
+                return broken("steps_await_their_nodes", what);
+            }
+            self.count("restarts that are done");
+        }
+        Ok(())
+    }
+
     /// A failure before this time must count for an order, even within the detection time.
     pub(super) fn asked_ms(&self, order: &StepOrder) -> u64 {
         let timeline = &self.ordered[&order.operation].timeline;
