@@ -21,14 +21,17 @@ impl World {
         if !is_due {
             return None;
         }
-        let under_way = state
-            .operations()
-            .iter()
-            .filter(|(_, it)| !it.is_over)
-            .count();
-        let number = OperationNumber(self.random.u64(1..8));
+        let operations = state.operations().iter();
+        let (over, under_way): (Vec<_>, Vec<_>) = operations.partition(|(_, it)| it.is_over);
+        // Mostly one that can be steered, since a paused or stuck one blocks all further work.
+        let steered = if self.random.u8(..8) == 0 {
+            &over
+        } else {
+            &under_way
+        };
+        let number = (self.random.choice(steered)).map_or(OperationNumber(1), |it| it.0);
         Some(match self.random.u8(..10) {
-            0 | 1 if under_way < 2 => Command::StartOperation {
+            0 | 1 if under_way.len() < 2 => Command::StartOperation {
                 plan: self.draw_plan(),
             },
             2 => Command::SteerOperation {
@@ -128,7 +131,7 @@ impl World {
         (self.random.u8(..4) > 0).then_some(Request::KeepAlive { session, seq: 1 })
     }
 
-    /// An agent's report about any step that is ordered.
+    /// An agent's report about any step that is ordered, at times about its order before this one.
     pub(super) fn report_step(&mut self, result: StepResult) -> Option<Command> {
         let state = self.checkers.full.state();
         let ordered = state.operations().iter().flat_map(|(number, operation)| {
@@ -141,6 +144,8 @@ impl World {
         let (operation, step, attempt, session) =
             self.random.choice(ordered.collect::<Vec<_>>())?;
         let session = state.session(session)?.key;
+        let is_late = attempt > 1 && !self.is_calm() && self.random.u8(..4) == 0;
+        let attempt = attempt - u32::from(is_late);
         Some(Command::ReportStep {
             session,
             operation,

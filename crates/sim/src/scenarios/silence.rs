@@ -86,21 +86,21 @@ pub(super) const LEADERS_LOST: Scenario = Scenario {
             breaks: true,
             lasts: ms(1_200),
         };
-        let lost = [
-            Fault::Crash {
-                server: 0,
-                power: true,
-                down: ms(1_200),
-            },
-            Fault::PauseServer {
-                server: 0,
-                lasts: ms(1_200),
-            },
-            off,
-        ];
-        let losses = lost.into_iter().zip([3_000, 6_500, 10_000]);
-        let losses = losses.flat_map(|(fault, from)| {
-            again(ms(from), ms(10_500), 4, &Fault::OnLeader(Box::new(fault)))
+        let losses = (0..12).map(|turn| {
+            // Only a restart makes a server count anew, and it takes several in a row to be late.
+            let fault = match turn {
+                5 => Fault::PauseServer {
+                    server: 0,
+                    lasts: ms(1_200),
+                },
+                6 => off.clone(),
+                _ => Fault::Crash {
+                    server: 0,
+                    power: true,
+                    down: ms(1_200),
+                },
+            };
+            (ms(3_000 + turn * 3_500), Fault::OnLeader(Box::new(fault)))
         });
         let kills = (0..4).flat_map(|node| {
             let kill = Fault::KillNode {

@@ -286,11 +286,13 @@ pub(super) const ALL_DISKS_SLOW: Scenario = Scenario {
         }));
         let mut setup = peaceful(3, again(ms(8_000), ms(1), 1, &crash));
         setup.sync = ms(100);
-        setup.timing.heartbeat_interval = ms(20);
-        setup.timing.election_timeout = ms(100);
-        setup.timing_bounds.heartbeat_max = ms(20);
-        setup.timing_bounds.detection_min = ms(100);
-        setup.timing_bounds.detection_max = ms(100);
+        // So far below a sync that waiting for late votes is not enough by itself.
+        setup.timing.heartbeat_interval = ms(5);
+        setup.timing.election_timeout = ms(25);
+        setup.timing_bounds.heartbeat_min = ms(5);
+        setup.timing_bounds.heartbeat_max = ms(5);
+        setup.timing_bounds.detection_min = ms(25);
+        setup.timing_bounds.detection_max = ms(25);
         setup.election = ms(5_000);
         setup.ttl_ms = (10_000, 15_000);
         setup

@@ -75,10 +75,11 @@ pub(super) const SLOW_REVOCATION: Scenario = Scenario {
     setup: || {
         let (every, times) = (ms(2_000), 9);
         let slow = (0..3).flat_map(|server| {
+            // The revocation outlasts the interval of keep-alives, and the successor's grant is fast.
             let slow = Fault::SlowDisk {
                 server,
-                latency: ms(180),
-                lasts: ms(600),
+                latency: ms(350),
+                lasts: ms(300),
             };
             again(ms(3_000), every, times, &slow)
         });
@@ -251,11 +252,13 @@ pub(super) const ROLLING_WORK: Scenario = Scenario {
         let mut setup = peaceful(3, together((0..3).map(kill)));
         setup.operates = true;
         setup.faulty_for = ms(41_000);
+        // Or the steps would mostly wait for an agent's report, or for the operator.
+        setup.think_max = ms(40);
         setup
     },
     shows: |stats| {
         vec![
-            ("steps ended", checked(stats, "steps_run_once"), 50..),
+            ("steps ended", checked(stats, "steps_run_once"), 100..),
             (
                 "operations over",
                 checked(stats, "steps_run_once: operations over"),
