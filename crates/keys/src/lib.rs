@@ -91,7 +91,7 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// A vote among the servers, as its voter signs it.
+/// What a server signs when it votes for a candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The term.

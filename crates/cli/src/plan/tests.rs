@@ -138,8 +138,8 @@ fn writes_stop_for_detection_rank_pre_vote_vote_and_two_commits() {
     let mut three = measured(&["a", "b", "c"]);
     let majority = set(&three, Shape::Majority);
     let left = |id: ReplicaId| id != ReplicaId(1);
-    // The last heartbeat arrives after 25 ms. Then follow 200 ms of timeout, and 50 ms each for
-    // the pre-vote, the vote and two commits.
+    // The last heartbeat arrives after 25 ms. The election timeout takes 200 ms, and the pre-vote,
+    // the vote and two commits take 50 ms each.
     let outage = |of: &Measured| of.outage(&majority, ReplicaId(1), &left);
     let ends = |first: u64, most: u64| Outage::Ends {
         first_us: first * 1_000,

@@ -50,7 +50,7 @@ pub struct ConfigFile {
     pub peer_tls: TlsFile,
     /// Allows plaintext on addresses that other machines can reach. Default: false.
     pub insecure: Option<bool>,
-    /// The cluster's timing.
+    /// Heartbeats and election timeouts.
     pub timing: TimingFile,
     /// When snapshots are saved and the log is trimmed.
     pub snapshot: SnapshotFile,

@@ -16,15 +16,16 @@
 //!   ones. Two invariants, checked in every state, cover the rest: commands with other numbers are
 //!   refused without effect, and tokens never exceed the revision.
 //! - *Failures in a row* stop counting where the doubled cool-down reaches its maximum.
-//! - *The record* (`history`, `granted_at`, `since`, `opened_at`, `won_by`, the applied index) is
-//!   dropped, since no rule reads it. So are the key space, the audit log, and the revision that
-//!   outdates previews of a loss, which no command of the model reads.
+//! - *The record* (`history`, `granted_at`, `opened_at`, `won_by`, the applied index) is dropped,
+//!   since no rule reads it. So are the key space, the audit log, and the revision that outdates
+//!   previews of a loss, which no command of the model reads.
 //!
 //! Two rules can merge states with different futures, and leave those to the simulator:
 //!
 //! - Of the times when a voter was seen and a successor failed, only "in this tick" or "earlier" is
 //!   kept. Both count for ten minutes, which would multiply the states by 600 each.
-//! - When contenders joined and left is dropped. Only polls of a group without writes ask that.
+//! - When contenders joined (`since`) and left is dropped. Only polls of a group without writes ask
+//!   that.
 
 use std::fmt::Display;
 use std::hash::Hasher as _;
