@@ -3,6 +3,7 @@
 //! Accepts connections, enforces the limits of `http`, and passes each call to its API.
 
 mod console;
+mod cross_origin;
 mod gzip;
 mod hangup;
 mod identity;
@@ -92,13 +93,18 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
+        // A browser sends gRPC's content type only with a permission that we never give.
+        let is_json = !is_grpc(request.headers());
+        if is_json && cross_origin::is_foreign(&request) {
+            return Box::pin(std::future::ready(Ok(cross_origin::refusal())));
+        }
         request.extensions_mut().insert(self.principal.clone());
         let routes = Arc::clone(&self.routes);
         let number = |name| request.headers().get(name)?.to_str().ok()?.parse().ok();
         let origin = Origin {
             source: Source::Connection(self.connection.address),
             timeout: timeout_of(request.headers()),
-            is_json: !is_grpc(request.headers()),
+            is_json,
             retry_age_ms: number(&headers::RETRY_AGE),
             sent_after: number(&headers::CLUSTER_TIME).map(quorate_types::ClusterTime),
         };

@@ -226,6 +226,34 @@ async fn streams_go_both_ways_over_a_websocket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_page_of_another_origin_can_post_to_no_route() {
+    let cluster = Cluster::start(1).await;
+    cluster.leader().await;
+    let at = cluster.server(0).client_address();
+    let post_from = async |origin: &str, path: &str| {
+        let fields = format!("Origin: {origin}\r\nContent-Type: text/plain\r\n");
+        let request = request(path, &fields, r#"{"key":"YQ=="}"#);
+        let mut stream = TcpStream::connect(at).await.unwrap();
+        stream.write_all(request.as_bytes()).await.unwrap();
+        answer_of(stream).await
+    };
+    assert_eq!(post_from("http://quorate", "/v3/kv/put").await.0, 200);
+    let routes = include_str!("../golden/policy.txt").lines();
+    let paths = routes.filter_map(|line| line.split(' ').next());
+    let paths: Vec<_> = paths.filter(|path| path.starts_with('/')).collect();
+    assert!(paths.contains(&"/v3/kv/deleterange"));
+    for path in paths {
+        let (status, answer) = post_from("http://elsewhere", path).await;
+        assert!(
+            status == 403 && answer.contains("other origins"),
+            "{path}: {status} {answer}"
+        );
+    }
+    let (_, found) = post(at, "/v3/kv/range", r#"{"key":"YQ=="}"#).await;
+    assert_eq!(field(&found, "version"), "1", "{found}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn waiting_calls_end_with_their_clients_whatever_those_sent_last() {
     let cluster = Cluster::start(1).await;
     cluster.leader().await;

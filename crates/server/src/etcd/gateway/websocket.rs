@@ -40,10 +40,6 @@ where
     let Ok(upgrade) = WebSocketUpgrade::from_request_parts(&mut parts, &()).await else {
         return (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "POST")]).into_response();
     };
-    if !is_same_origin(&parts.headers) {
-        let why = "only web pages of this server may open a WebSocket here\n";
-        return (StatusCode::FORBIDDEN, why).into_response();
-    }
     let token = token(&parts.headers);
     let meter = parts.extensions.get::<Arc<Meter>>().cloned();
     let intake = parts.extensions.remove::<SharedIntake>();
@@ -130,20 +126,6 @@ fn message(line: &[u8]) -> Option<Message> {
     Some(Message::Text(Utf8Bytes::from(text)))
 }
 
-/// Browsers open a WebSocket to any server without asking it first, so any page that a user opens
-/// could call. They do send the `Origin` of the page.
-fn is_same_origin(headers: &HeaderMap) -> bool {
-    let text = |name| {
-        headers
-            .get(name)
-            .map(|value: &HeaderValue| value.to_str().unwrap_or_default())
-    };
-    match (text(header::ORIGIN), text(header::HOST)) {
-        (None, _) => true,
-        (Some(origin), host) => origin.split_once("://").map(|(_, host)| host) == host,
-    }
-}
-
 /// The token among the offered subprotocols.
 fn token(headers: &HeaderMap) -> Option<HeaderValue> {
     let offered = headers.get(header::SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?;
@@ -160,17 +142,6 @@ mod tests {
         pairs
             .map(|(name, value)| (name.clone(), HeaderValue::from_static(value)))
             .collect()
-    }
-
-    #[test]
-    fn only_pages_of_this_server_may_call() {
-        let check = |origin| {
-            let host = (header::HOST, "db:2379");
-            is_same_origin(&headers(&[host, (header::ORIGIN, origin)]))
-        };
-        assert!(is_same_origin(&headers(&[(header::HOST, "db:2379")])));
-        assert!(check("http://db:2379") && check("https://db:2379"));
-        assert!(!check("http://db") && !check("http://elsewhere") && !check("null"));
     }
 
     #[test]
