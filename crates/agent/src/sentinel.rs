@@ -9,6 +9,7 @@ mod metrics;
 mod on_switch;
 mod queries;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -22,7 +23,7 @@ use tokio::sync::{Mutex, Semaphore, broadcast};
 use tokio::time::{sleep, timeout};
 
 use crate::config::Config;
-use crate::database::config::SentinelConfig;
+use crate::database::config::{DatabaseConfig, SentinelConfig};
 use crate::database::{Handle, node_of};
 use crate::resp::{Connection, Reply, Stream};
 use crate::serve::AgentError;
@@ -49,6 +50,8 @@ struct Port {
     config: SentinelConfig,
     client: Client,
     databases: Vec<Handle>,
+    /// The settings of the databases, by set.
+    settings: BTreeMap<String, DatabaseConfig>,
     events: broadcast::Sender<Event>,
     /// The queue of TLS handshakes.
     handshakes: Mutex<()>,
@@ -103,6 +106,7 @@ pub(crate) async fn start(
             config,
             client,
             databases,
+            settings: file.databases.clone(),
             events,
             handshakes: Mutex::default(),
         }),

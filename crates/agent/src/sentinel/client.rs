@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::events::Event;
 use super::{CLIENT_TIMEOUT, Caller, Port, queries};
-use crate::resp::{Connection, Frame, Reply, text_of};
+use crate::database::config::RedisConfig;
+use crate::resp::{Connection, Frame, Login, Reply, text_of};
 
 /// Channels and patterns of one client, and the bytes of each.
 const SUBSCRIPTIONS_MAX: usize = 64;
@@ -18,11 +19,30 @@ const CHANNEL_BYTES_MAX: usize = 128;
 /// The Redis version that the port reports. Clients choose their commands by it.
 pub(super) const VERSION: &str = "7.0.0";
 
+/// The user and the password that a client has given.
+struct Credentials {
+    user: String,
+    password: String,
+}
+
+impl Credentials {
+    /// Whether they satisfy a login. Any do if that has no password.
+    fn satisfy(&self, login: &Login) -> bool {
+        // Comparing digests takes no time that depends on the password.
+        let hash = |text: &str| digest(&SHA256, text.as_bytes());
+        login.password.as_ref().is_none_or(|expected| {
+            self.user == login.user.as_deref().unwrap_or("default")
+                && hash(expected).as_ref() == hash(&self.password).as_ref()
+        })
+    }
+}
+
 struct Client<'a> {
     port: &'a Port,
     id: i64,
     caller: Caller,
     is_logged_in: bool,
+    credentials: Option<Credentials>,
     is_resp3: bool,
     channels: BTreeSet<String>,
     patterns: BTreeSet<String>,
@@ -37,6 +57,7 @@ pub(super) async fn serve(port: &Port, id: i64, mut connection: Connection, call
         id,
         caller,
         is_logged_in: port.config.password.is_none(),
+        credentials: None,
         is_resp3: false,
         channels: BTreeSet::new(),
         patterns: BTreeSet::new(),
@@ -105,6 +126,13 @@ impl Client<'_> {
             ("quorate.status", _) if self.caller == Caller::Application => {
                 Err(Reply::error("NOPERM this command needs TLS"))
             }
+            ("sentinel", [what, set, ..])
+                if what.eq_ignore_ascii_case("failover") && !self.may_order(set) =>
+            {
+                Err(Reply::error(
+                    "NOPERM log in with the `redis.user` and `redis.password` of this set first",
+                ))
+            }
             (name, arguments) => queries::answer(self.port, name, arguments).await,
         };
         vec![reply.unwrap_or_else(|error| error)]
@@ -122,20 +150,30 @@ impl Client<'_> {
     }
 
     fn log_in(&mut self, user: &str, password: &str) -> Result<Reply, Reply> {
-        let config = &self.port.config;
-        // Comparing digests takes no time that depends on the password.
-        let hash = |text: &str| digest(&SHA256, text.as_bytes());
-        let is_right = |expected: &String| {
-            user == config.user.as_deref().unwrap_or("default")
-                && hash(expected).as_ref() == hash(password).as_ref()
+        let credentials = Credentials {
+            user: user.to_owned(),
+            password: password.to_owned(),
         };
-        if !config.password.as_ref().is_none_or(is_right) {
+        if !credentials.satisfy(&self.port.config.login()) {
             return Err(Reply::error(
                 "WRONGPASS invalid username-password pair or user is disabled.",
             ));
         }
-        self.is_logged_in = true;
+        (self.is_logged_in, self.credentials) = (true, Some(credentials));
         Ok(Reply::ok())
+    }
+
+    /// Where everybody may ask for the primary, moving it takes the login of that set's Redis.
+    fn may_order(&self, set: &str) -> bool {
+        let redis = self.port.settings.get(set).and_then(|it| it.redis.as_ref());
+        let login = redis.map(RedisConfig::login);
+        let is_open = |login: &Login| login.password.is_none();
+        let knows = |login: &Login| {
+            self.credentials
+                .as_ref()
+                .is_some_and(|it| it.satisfy(login))
+        };
+        self.port.config.password.is_some() || login.is_none_or(|it| is_open(&it) || knows(&it))
     }
 
     fn hello(&mut self, arguments: &[&str]) -> Result<Reply, Reply> {

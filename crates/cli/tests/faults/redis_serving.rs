@@ -144,6 +144,22 @@ fn passwords_that_no_longer_work_are_named_and_a_reload_brings_new_ones() {
     in_all(&set, "new", "client kill type normal");
     await_status(&set, "new", "well");
     as_db(&set, "new", "redis switch db --timeout 30s").ok();
+    let fail_over = |login: &[&str]| {
+        let words = [
+            &["--no-auth-warning"],
+            login,
+            &["sentinel", "failover", "db"],
+        ]
+        .concat();
+        set.cli(set.nodes[0].sentinel, &words)
+    };
+    for login in [&[][..], &["-a", "old"], &["--user", "other", "-a", "new"]] {
+        let said = fail_over(login);
+        assert!(said.starts_with("NOPERM log in"), "{login:?}: {said}");
+    }
+    eventually("the password orders a switch", || {
+        (fail_over(&["-a", "new"]) == "OK").then_some(())
+    });
 }
 
 #[test]
