@@ -37,6 +37,9 @@ pub enum ProcessError {
     NoCommand,
 }
 
+/// Holds this program's login at the servers, which the commands that it runs do not inherit.
+pub const PASSWORD_VARIABLE: &str = "QUORATE_PASSWORD";
+
 /// Adds what was tried to the error of a system call.
 pub(crate) trait Context<T> {
     fn context(self, action: &str) -> Result<T, ProcessError>;
@@ -110,7 +113,8 @@ pub fn become_command(command: &[String], detaches: bool) -> ProcessError {
     let [program, arguments @ ..] = command else {
         return ProcessError::NoCommand;
     };
-    let source = Command::new(program).args(arguments).exec();
+    let mut command = Command::new(program);
+    let source = command.args(arguments).env_remove(PASSWORD_VARIABLE).exec();
     ProcessError::System {
         action: format!("run `{program}`"),
         source,

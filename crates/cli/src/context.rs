@@ -146,6 +146,13 @@ impl Context {
     }
 
     pub(crate) fn client(&self) -> anyhow::Result<Client> {
+        // While servers move to TLS, only some endpoints have it.
+        let is_plain = |endpoint: &String| endpoint.starts_with("http://");
+        if self.has_certificates() && self.endpoints.iter().all(is_plain) {
+            let message = "a certificate is given, but no endpoint uses TLS";
+            let hint = "write https:// in --endpoints, or leave out --cacert and --cert";
+            return Err(Failure::usage(message).with_hint(hint).into());
+        }
         self.client_of(&self.endpoints)
     }
 

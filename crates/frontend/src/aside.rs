@@ -1,7 +1,7 @@
 //! Writes a file that a user named: never half of it, and never over a file of another kind.
 
 use std::io::{Read, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use quorate_server::BackupCheck;
@@ -27,6 +27,14 @@ impl Kind {
             Self::AuditExport => "an export",
             Self::Checkpoint => "a checkpoint",
             Self::Picture => "an SVG picture",
+        }
+    }
+
+    /// The permissions of a new file. Keys, passwords and steps' arguments are for its owner alone.
+    fn mode(self) -> u32 {
+        match self {
+            Self::Snapshot | Self::AuditExport => 0o600,
+            Self::Checkpoint | Self::Picture => 0o666,
         }
     }
 
@@ -104,7 +112,7 @@ impl Aside {
         if start_of(&aside)?.iter().any(|byte| *byte != 0) {
             kind.check_replaceable(&aside)?;
         }
-        let out = create_locked(&aside).map_err(unwritable)?;
+        let out = create_locked(&aside, kind.mode()).map_err(unwritable)?;
         Ok(Self {
             names: Some((aside, file)),
             out,
@@ -135,12 +143,13 @@ impl Aside {
 }
 
 /// Creates or empties a file, unless another process is writing it.
-fn create_locked(path: &Path) -> std::io::Result<std::fs::File> {
+fn create_locked(path: &Path, mode: u32) -> std::io::Result<std::fs::File> {
     let mut options = std::fs::File::options();
     let out = options
         .write(true)
         .create(true)
         .truncate(false)
+        .mode(mode)
         .open(path)?;
     // Some file systems have no locks.
     let is_locked = matches!(out.try_lock(), Err(std::fs::TryLockError::WouldBlock));

@@ -22,9 +22,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_client::{
-    ApiErrorKind, Client, ContenderSpec, Error, ErrorKind, GroupName, GroupSpec, Leadership,
-    LostCause, NodeName, NodeSpec, ProposedConfiguration, Session, SessionEvent, SessionEvents,
-    SessionOptions,
+    ApiErrorKind, Client, ContenderSpec, ElectionPolicy, Error, ErrorKind, GroupName, GroupSpec,
+    Leadership, LostCause, NodeName, NodeSpec, ProposedConfiguration, Session, SessionEvent,
+    SessionEvents, SessionOptions,
 };
 use tokio::task::JoinSet;
 
@@ -45,7 +45,8 @@ pub(crate) struct ContendArgs {
     /// The command to run.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
-    /// Create groups that do not exist, with the default spec.
+    /// Create groups that do not exist, with the default spec. With --position-command they get the
+    /// freshest policy.
     #[arg(long)]
     create: bool,
     /// Exit when the first leadership ends: with code 7 if it was lost, with 0 if it was handed
@@ -97,10 +98,11 @@ impl ContendArgs {
         let node = self.node()?;
         let client = context.client()?;
         if self.create && !all_exist(&client, &groups).await {
-            let missing = groups
-                .iter()
-                .map(|name| (name.clone(), GroupSpec::default()));
+            let missing = groups.iter().map(|name| (name.clone(), self.new_spec()));
             client.create_missing_groups(missing.collect()).await?;
+        }
+        if self.position_command.is_some() {
+            position::check_groups(&client, &groups).await?;
         }
         let mut stop = StopSignals::listen()?;
         let mut standing = Standing {
@@ -237,6 +239,18 @@ impl ContendArgs {
             labels,
             ..NodeSpec::new(name)
         })
+    }
+
+    /// The spec of the groups that `--create` makes.
+    fn new_spec(&self) -> GroupSpec {
+        let policy = match self.position_command {
+            Some(_) => ElectionPolicy::Freshest { answers_min: None },
+            None => ElectionPolicy::Priority,
+        };
+        GroupSpec {
+            policy,
+            ..GroupSpec::default()
+        }
     }
 
     /// Contends again in each denied group once the user has its role back.

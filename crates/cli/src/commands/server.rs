@@ -224,7 +224,12 @@ impl ServerArgs {
             for doubt in findings.doubts {
                 output::note(format!("warning: {doubt}"));
             }
-            output::print(&toml::to_string(&ConfigFile::from(&config))?)?;
+            let mut shown = ConfigFile::from(&config);
+            // It is an unsalted hash of the password that bypasses all ACLs.
+            if let Some(digest) = &mut shown.zookeeper.super_digest {
+                *digest = "(hidden)".to_owned();
+            }
+            output::print(&toml::to_string(&shown)?)?;
             return Ok(0);
         }
         let format = if config.log_json {

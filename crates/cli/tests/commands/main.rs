@@ -24,6 +24,7 @@ mod lock_sdk;
 mod malformed;
 mod proof;
 mod released;
+mod secrets;
 mod shards;
 mod slips;
 mod team_nodes;

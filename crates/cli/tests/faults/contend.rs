@@ -552,6 +552,20 @@ fn without_a_majority_of_the_servers_it_ends_within_its_timeout() {
     );
 }
 
+#[test]
+fn a_position_command_is_never_ignored() {
+    let cluster = Cluster::single();
+    let contend = |group: &str| {
+        let mut command = cluster.quorate(&["contend", group, "--create", "--once"]);
+        run(command.args(["--ttl", "30s", "--position-command", "echo 7", "--", "true"]))
+    };
+    contend("new").ok();
+    let shown = cluster.run(&["group", "show", "new"]).ok();
+    assert!(shown.contains("freshest"), "{shown}");
+    cluster.run(&["group", "create", "plain"]).ok();
+    contend("plain").fails(4, "would ignore --position-command");
+}
+
 /// Starts nodes with these names and position commands in a freshest group that all must answer.
 fn contend_at<const N: usize>(cluster: &Cluster, nodes: [(&str, &str); N]) -> [Contender; N] {
     let mut create = cluster.quorate(&["group", "create", "db", "--policy", "freshest"]);

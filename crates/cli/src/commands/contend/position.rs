@@ -4,17 +4,49 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use futures_util::{StreamExt as _, stream};
+use quorate_client::ApiErrorKind::{PermissionDenied, UnknownGroup};
 use quorate_client::api::Freshness;
 use quorate_client::{
-    Client, DataPosition, ElectionPolicy, FencingToken, Leadership, PollAnswer, Position,
-    ReplicaReport, Session, SessionEvent,
+    Client, DataPosition, ElectionPolicy, FencingToken, GroupName, Leadership, PollAnswer,
+    Position, ReplicaReport, Session, SessionEvent,
 };
+
+use crate::exit::{Code, Failure};
 
 /// How long the command may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a leader asks for its position, while that is 0.
 const FIRST_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How many groups are looked up at a time.
+const LOOKUPS_MAX: usize = 64;
+
+/// Refuses a group that never asks for a position, and so would elect stale data.
+pub(super) async fn check_groups(client: &Client, groups: &[GroupName]) -> anyhow::Result<()> {
+    let lookups = stream::iter(groups).map(async |name| (name, client.get_group(name).await));
+    let mut lookups = lookups.buffered(LOOKUPS_MAX);
+    while let Some((name, found)) = lookups.next().await {
+        let spec = match found {
+            Ok(found) => found.group.spec,
+            // Contending reports these, with their remedies.
+            Err(error) if matches!(error.api_kind(), Some(UnknownGroup | PermissionDenied)) => {
+                continue;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if spec.policy == ElectionPolicy::Priority && !spec.readiness {
+            let message =
+                format!("group `{name}` elects by priority, and would ignore --position-command");
+            let hint = format!(
+                "run `quorate group update {name} --policy freshest`, or leave out --position-command"
+            );
+            return Err(Failure::new(Code::Conflict, message).with_hint(hint).into());
+        }
+    }
+    Ok(())
+}
 
 /// Answers polls and preparations. Without a command the position is 0.
 #[derive(Clone)]
@@ -113,6 +145,7 @@ async fn run(command: &str, leadership: &Leadership) -> anyhow::Result<DataPosit
             "QUORATE_FENCING_TOKEN",
             leadership.fencing_token().to_string(),
         )
+        .env_remove(quorate_agent::process::PASSWORD_VARIABLE)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .kill_on_drop(true)
