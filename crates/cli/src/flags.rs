@@ -7,6 +7,7 @@ use std::time::Duration;
 pub(crate) use quorate_times::parse_duration as duration;
 use quorate_types::ClusterIdentity;
 
+use crate::exit::Failure;
 use crate::input::{List, words};
 use crate::output::Format;
 
@@ -75,6 +76,16 @@ impl Careful {
     /// Whether the user is asked for confirmation.
     pub(crate) fn asks(self) -> bool {
         !self.yes && std::io::stdin().is_terminal()
+    }
+
+    /// For a change that cannot be undone and reaches far: a script must give `--yes`, since an
+    /// empty variable or a wrong name would otherwise be enough.
+    pub(crate) fn require_consent(self, what: &str) -> Result<(), Failure> {
+        if self.yes || self.dry_run || self.asks() {
+            return Ok(());
+        }
+        let message = format!("{what} cannot be undone, so it needs --yes without a terminal");
+        Err(Failure::usage(message).with_hint("--dry-run shows what it would delete"))
     }
 
     /// For a command that was released without a question. A script that is started from a

@@ -292,6 +292,9 @@ async fn steer(context: &Context, order: ShardOrder, careful: Careful) -> anyhow
         let hint = "`quorate shards list` lists the sets, `quorate shards list SET` their shards";
         unknown.with_hint(hint).into()
     })?;
+    if let ShardOrder::Delete { set } = &order {
+        careful.require_consent(&format!("deleting `{set}` with its data"))?;
+    }
     if let ShardOrder::Delete { set } = &order
         && preview.effect.is_none()
         && (careful.dry_run || careful.asks())

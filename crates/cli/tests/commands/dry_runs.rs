@@ -154,6 +154,30 @@ fn dry_runs_say_what_would_happen_fail_like_the_command_and_change_nothing() {
 }
 
 #[test]
+fn a_script_needs_yes_to_delete_a_range_of_keys_or_a_set() {
+    let cluster = Cluster::single();
+    for words in ["kv put a 1", "kv put b 2", "shards create s --count 2"] {
+        ask(&cluster, words).ok();
+    }
+    let look = || ["kv list", "shards list s"].map(|view| ask(&cluster, view).ok());
+    let before = look();
+    let deletions = [
+        "kv del  --prefix",
+        "kv del a --from-key",
+        "kv del a z",
+        "shards delete s",
+    ];
+    for words in deletions {
+        ask(&cluster, words).fails(2, "needs --yes");
+    }
+    assert_eq!(look(), before);
+    for words in ["kv del a --from-key --yes", "shards delete s --yes"] {
+        ask(&cluster, words).ok();
+    }
+    assert_eq!(ask(&cluster, "kv get b").code, 3);
+}
+
+#[test]
 fn only_a_terminal_is_asked_and_the_environment_does_nothing_silently() {
     let cluster = Cluster::single();
     let at_terminal = |words: &str, answer: &str| {

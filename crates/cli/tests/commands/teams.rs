@@ -163,7 +163,7 @@ fn a_team_runs_its_own_shards_and_sees_no_others() {
         "shards list orders",
         "shards rebalance orders",
         "status -o json",
-        "shards delete orders",
+        "shards delete orders --yes",
     ] {
         assert!(!teams.run("olga", words).ok().contains("jobs"), "{words}");
     }

@@ -147,6 +147,7 @@ impl DelArgs {
         let careful = if is_single {
             careful.unasked()
         } else {
+            careful.require_consent("deleting a range of keys")?;
             careful
         };
         if !context.proceeds(careful, action).await? {
