@@ -21,7 +21,7 @@ mod zookeeper;
 
 use std::time::Duration;
 
-use case::{Case, Flood, Work};
+use case::{Case, Work};
 use compare::CompareArgs;
 use growth::GrowthArgs;
 use load::Settings;
@@ -58,7 +58,7 @@ serializable (getData), failover, and:
 
 Floods run only if named, and show what a lease and a quiet writer feel:
   flood-large@N   write values of 200 KB (only in `compare`)
-  flood-small@N   write small values
+  flood-small@N   write small values (only in `compare`)
   flood-txn@N     sort 40,000 keys in a transaction that writes
   flood-read@N    read 40,000 keys
   flood-watch@N   watch 40,000 old changes
@@ -143,7 +143,8 @@ impl BenchArgs {
             // These may be the servers of an etcd.
             cases.retain(|case| !case.work.needs_groups() && case.work != Work::Failover);
         }
-        if let Some(case) = cases.iter().find(|it| it.work == Work::Flood(Flood::Large)) {
+        let compacts = |case: &&Case| matches!(case.work, Work::Flood(flood) if flood.compacts());
+        if let Some(case) = cases.iter().find(compacts) {
             let what = format!(
                 "{case} drops the history of all keys: only `quorate bench compare` measures it"
             );

@@ -165,7 +165,7 @@ fn a_flood_waits_its_turn_and_is_named_by_status() {
     let outcome: Value =
         serde_json::from_slice(&flooding.wait_with_output().unwrap().stdout).unwrap();
     assert!(outcome["strain"]["keep_alive_p99_ms"].is_f64(), "{outcome}");
-    cluster
-        .run(&["bench", "flood-large"])
-        .fails(2, "drops the history");
+    for case in ["flood-large", "flood-small"] {
+        cluster.run(&["bench", case]).fails(2, "drops the history");
+    }
 }

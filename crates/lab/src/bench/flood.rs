@@ -170,6 +170,11 @@ async fn within_deadline(watch: impl Future<Output = Result<(), Refused>>) -> Re
 }
 
 impl Flood {
+    /// Whether it drops the history of all keys while it runs.
+    pub(super) fn compacts(self) -> bool {
+        matches!(self, Self::Large | Self::Small)
+    }
+
     fn method(self) -> &'static str {
         match self {
             Self::Large | Self::Small => "etcdserverpb.KV/Put",
@@ -390,10 +395,9 @@ pub(super) async fn measure(
         });
         Ok(outcome)
     };
-    let is_of_puts = matches!(flood, Flood::Large | Flood::Small);
     let outcome = tokio::select! {
         outcome = measuring => outcome,
-        never = compact_forever(&connections[0]), if is_of_puts => match never {},
+        never = compact_forever(&connections[0]), if flood.compacts() => match never {},
     };
     groups::delete(&client, listed).await?;
     outcome
