@@ -17,6 +17,9 @@ pub enum TimeError {
     /// It cannot be read as a duration.
     #[error("`{0}` is not a time: write 500ms, 10s, 2m, 1h30m or 7d")]
     Duration(String),
+    /// It is a number without a unit.
+    #[error("`{0}` has no unit: write {0}ms, {0}s, {0}m, {0}h or {0}d")]
+    Unit(String),
     /// It counts months or years.
     #[error("`{0}` is ambiguous, because months and years differ in length: write days")]
     Calendar(String),
@@ -45,16 +48,16 @@ pub enum TimeError {
     Zone(String),
 }
 
-/// Reads `250ms`, `1.5s`, `1h30m` or `7d`. A bare number is seconds, and a day has 24 hours.
+/// Reads `250ms`, `1.5s`, `1h30m` or `7d`. Only 0 needs no unit, and a day has 24 hours.
 ///
 /// # Errors
 /// [`TimeError`]: the text is no such duration.
 pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
     let trimmed = text.trim();
-    if let Ok(seconds) = trimmed.parse::<u64>()
-        && seconds.checked_mul(1_000).is_some()
-    {
-        return Ok(Duration::from_secs(seconds));
+    match trimmed.parse::<u64>() {
+        Ok(0) => return Ok(Duration::ZERO),
+        Ok(_) => return Err(TimeError::Unit(trimmed.to_owned())),
+        Err(_) => {}
     }
     let has_comma = |it: &[u8]| matches!(it, [b'0'..=b'9', b',', b'0'..=b'9']);
     if text.as_bytes().windows(3).any(has_comma) && !text.contains(':') {
@@ -109,7 +112,7 @@ mod tests {
     fn durations_are_read_with_their_units() {
         for (text, ms) in [
             ("250ms", 250),
-            ("10", 10_000),
+            ("0", 0),
             (" 10 s ", 10_000),
             ("1.5s", 1_500),
             ("0s", 0),
@@ -132,7 +135,7 @@ mod tests {
             ("1h30M", "minutes or months"),
             ("1MB", "not a time"),
             ("01:30:00", "not a time"),
-            ("18446744073709551615", "not a time"),
+            (" 5000 ", "write 5000ms, 5000s"),
             ("2 months", "differ in length"),
             ("-1s", "negative"),
             ("1,000s", "decimals or thousands"),

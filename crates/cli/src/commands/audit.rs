@@ -130,7 +130,6 @@ enum Verb {
 #[derive(Clone, Debug, clap::Args)]
 struct When {
     /// Only from then on: `1d` ago, or `2026-12-01T10:00`, in UTC or with an offset.
-    /// A bare number is seconds ago, not a year.
     #[arg(long, value_name = "TIME", value_parser = moment)]
     since: Option<WallTime>,
     /// Only until then.
@@ -167,14 +166,15 @@ fn keeping(text: &str) -> Result<Keeping, String> {
 
 /// Reads how long ago, or a date with a time.
 pub(super) fn moment(text: &str) -> Result<WallTime, String> {
-    if text.trim().parse::<u64>().is_ok_and(|it| it >= 19_700_101) {
-        return Err("this may be a date, a Unix time or seconds ago: write a date with dashes, or add a unit".into());
-    }
     match duration(text.trim_end().strip_suffix(" ago").unwrap_or(text)) {
         Ok(ago) => {
             let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
             Ok(WallTime(clock::wall().0.saturating_sub(ago)))
         }
+        Err(TimeError::Unit(_)) => Err(
+            "this may be a date, a Unix time or how long ago: write a date with dashes, or add a unit"
+                .into(),
+        ),
         Err(TimeError::Duration(_)) => (parse_timestamp(text).map(WallTime))
             .map_err(|error| format!("{error}; or how long ago, as in 30m or 1d")),
         Err(error) => Err(error.to_string()),

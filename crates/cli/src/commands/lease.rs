@@ -21,12 +21,17 @@ pub(crate) struct LeaseArgs {
     verb: Verb,
 }
 
+fn lease_ttl(text: &str) -> Result<Duration, quorate_times::TimeError> {
+    let seconds = text.trim().parse().map(Duration::from_secs);
+    seconds.or_else(|_| duration(text))
+}
+
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
     /// Create a lease. It ends after TTL, unless it is kept alive.
     Grant {
-        /// Time to live, in whole seconds: `60s`, `5m`.
-        #[arg(value_parser = duration)]
+        /// Time to live, in whole seconds: `60s`, `5m`, or `60` as in etcdctl.
+        #[arg(value_parser = lease_ttl)]
         ttl: Duration,
         /// Id of the lease, in hexadecimal; by default the server chooses one.
         #[arg(long, value_parser = lease_id)]
