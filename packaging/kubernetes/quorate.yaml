@@ -85,8 +85,6 @@ spec:
             - name: QUORATE_CLUSTER_TOKEN
               valueFrom:
                 configMapKeyRef: {name: quorate, key: cluster-token}
-            # Two pods that lose their volumes must not create an empty cluster.
-            - {name: QUORATE_FOUND_WITH, value: all}
             # For a pod that was removed and added again, after it lost its volume.
             - {name: QUORATE_JOIN, value: "http://quorate.$(NAMESPACE).svc:2379"}
             - {name: QUORATE_DATA_DIR, value: /var/lib/quorate/data}

@@ -107,7 +107,7 @@ class Quorate(Cluster):
             for server, port in enumerate(self._route(peer_ports)))
         return [
             [self._program, "server", "--name", f"s{server}", "--data-dir", f"server{server}",
-             "--initial-cluster", members, "--found-with", "all",
+             "--initial-cluster", members,
              "--peer-listen", f"127.0.0.1:{peer_ports[server]}",
              "--client-listen", self.etcd_addresses[server],
              "--zookeeper-listen", self.addresses[server]]

@@ -60,9 +60,9 @@ pub struct SnapshotConfig {
 #[serde(rename_all = "lowercase")]
 pub enum FoundWith {
     /// Every one, so that members that have lost their disks never found a second cluster.
+    #[default]
     All,
     /// Enough to elect a leader.
-    #[default]
     Majority,
 }
 

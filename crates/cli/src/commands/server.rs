@@ -52,7 +52,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "NAME=HOST:PORT,...")]
     initial_cluster: Option<String>,
     /// How many founding members it takes to create the cluster. With `all`, servers that have lost
-    /// their disks never create an empty one while another is down [default: majority].
+    /// their disks never create an empty one while another is down [default: all].
     #[arg(long, value_name = "all|majority")]
     found_with: Option<FoundWith>,
     /// Join a running cluster through these client endpoints, as the member that `quorate member

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use quorate_agent::Config;
 use quorate_agent::resp::{Login, join_address};
-use quorate_server::config::{FoundWith, TlsFile};
+use quorate_server::config::TlsFile;
 use quorate_server::{ConfigFile, ServerConfig};
 use quorate_settings::{Mistake, Parsed, Reach, Reader};
 use serde::{Deserialize, Serialize};
@@ -243,7 +243,6 @@ impl HostsFile {
             metrics_listen: (self.metrics_port).map(|port| listen_address(&profile.host, port)),
             initial_cluster: Some(profile.founders.clone()),
             // Otherwise two hosts with empty disks would found a second cluster.
-            found_with: Some(FoundWith::All),
             client_tls: tls.clone(),
             peer_tls: tls,
             feature_level_max,

@@ -17,11 +17,7 @@ fn await_warning(cluster: &Cluster, n: usize, needle: &str) {
 }
 
 /// Servers 0 and 1 run with empty disks. Server 2 is down, and has one key.
-fn lose_two_disks(found_with: &str) -> Cluster {
-    lose_two_disks_of(Cluster::start_with(&["--found-with", found_with]))
-}
-
-fn lose_two_disks_of(mut cluster: Cluster) -> Cluster {
+fn lose_two_disks(mut cluster: Cluster) -> Cluster {
     cluster.run(&["kv", "put", "k", "v"]).ok();
     ask(&cluster, 2, &["kv", "get", "k"]).ok();
     (0..3).for_each(|n| cluster.kill_server(n));
@@ -44,8 +40,8 @@ fn assert_survivor_alerts_and_keeps_its_key(cluster: &mut Cluster) {
 }
 
 #[test]
-fn servers_that_found_with_all_create_no_empty_cluster() {
-    let mut cluster = lose_two_disks("all");
+fn servers_that_lost_their_disks_create_no_empty_cluster() {
+    let mut cluster = lose_two_disks(Cluster::start());
     (0..2).for_each(|n| await_warning(&cluster, n, "(missing: 3)"));
     assert_eq!(
         ask(&cluster, 0, &["kv", "get", "k", "--timeout", "5s"]).code,
@@ -57,7 +53,7 @@ fn servers_that_found_with_all_create_no_empty_cluster() {
 #[test]
 #[ignore = "variant"]
 fn an_empty_cluster_cannot_remove_the_survivor_of_the_real_one() {
-    let mut cluster = lose_two_disks("majority");
+    let mut cluster = lose_two_disks(Cluster::start_with(&["--found-with", "majority"]));
     eventually("they serve an empty cluster", || {
         (ask(&cluster, 0, &["kv", "get", "k"]).code == 3).then_some(())
     });
@@ -84,7 +80,7 @@ fn the_survivor_of_a_restored_cluster_alerts_too() {
         restore.args(["snapshot", "restore"]).arg(&file);
         run(restore.args(server_options(&new, n))).ok();
     }
-    let mut cluster = lose_two_disks_of(new.started(&[]));
+    let mut cluster = lose_two_disks(new.started(&[]));
     cluster.start_server(2);
     await_warning(&cluster, 2, "keep this server's data");
 }

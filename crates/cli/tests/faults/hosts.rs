@@ -49,7 +49,7 @@ fn full_pipe() -> (std::io::PipeReader, std::io::PipeWriter) {
 #[test]
 #[ignore = "variant"]
 fn a_server_stops_although_all_its_output_is_stalled() {
-    let (mut cluster, (_reader, writer)) = (Cluster::prepare(), full_pipe());
+    let (mut cluster, (_reader, writer)) = (Cluster::prepare().incomplete(), full_pipe());
     let mut server = cluster.server_command(0);
     server.args(["--log-filter", "trace"]);
     let mut first = Process::spawn(server.stdout(writer.try_clone().unwrap()).stderr(writer));
@@ -199,7 +199,7 @@ fn an_agent_starts_reloads_and_stops_while_its_log_is_not_read() {
 
 #[test]
 fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
-    let mut cluster = Cluster::prepare();
+    let mut cluster = Cluster::prepare().incomplete();
     let (reader, writer) = full_pipe();
     let _first = Process::spawn(cluster.server_command(0).stderr(writer));
     cluster.start_server(1);
@@ -212,7 +212,7 @@ fn a_server_goes_on_while_its_log_is_not_read_or_has_no_reader() {
 
 #[test]
 fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
-    let mut cluster = Cluster::prepare();
+    let mut cluster = Cluster::prepare().incomplete();
     let plain = cluster.server_command(0);
     let mut limited = with_200_files(&plain);
     let log = std::fs::File::create(cluster.log_path(0)).unwrap();
@@ -254,7 +254,7 @@ fn clients_cannot_take_the_files_that_a_server_needs_or_keep_others_out() {
 #[test]
 #[ignore = "variant"]
 fn websockets_of_watchers_cannot_keep_others_out() {
-    let mut cluster = Cluster::prepare();
+    let mut cluster = Cluster::prepare().incomplete();
     let plain = cluster.server_command(0);
     let mut limited = with_200_files(&plain);
     let _first = Process::spawn(limited.stderr(Stdio::null()));

@@ -144,7 +144,7 @@ async fn an_endpoint_of_another_cluster_is_passed_over() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_session_of_two_of_three_founders_learns_their_identity() {
-    let mut cluster = Cluster::prepare();
+    let mut cluster = Cluster::prepare().incomplete();
     (0..2).for_each(|n| cluster.start_server(n));
     let client = cluster.client();
     let options = SessionOptions {

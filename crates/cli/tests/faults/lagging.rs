@@ -118,14 +118,14 @@ async fn a_follower_catches_up_although_snapshots_are_due_faster_than_one_is_sen
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "variant"]
 async fn a_client_with_a_password_keeps_its_leases_at_a_server_that_lags() {
-    let mut cluster = Cluster::prepare();
+    let mut cluster = Cluster::prepare().incomplete();
     let [place, image] = ["frozen", "image"].map(|it| cluster.directory().join(it));
     let Some(disk) = Freezable::mount(&image, &place) else {
         eprintln!("SKIPPED: freezing a file system needs root, loop devices and mkfs.ext4");
         return;
     };
     cluster.place(0, &place.join("s1"));
-    cluster.flags = vec!["--bcrypt-cost=4".to_owned()];
+    cluster.flags.push("--bcrypt-cost=4".to_owned());
     (1..3).for_each(|at| cluster.start_server(at));
     block_in_place(|| cluster.wait_ready());
     cluster.start_server(0);

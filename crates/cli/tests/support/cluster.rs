@@ -78,6 +78,12 @@ impl Cluster {
         self
     }
 
+    /// Lets a majority bootstrap the cluster, for tests that do not start every server.
+    pub(crate) fn incomplete(mut self) -> Self {
+        self.flags.push("--found-with=majority".to_owned());
+        self
+    }
+
     /// Starts all servers with additional flags, and waits until they have a leader.
     pub(crate) fn started(mut self, flags: &[&str]) -> Self {
         self.flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
