@@ -483,7 +483,7 @@ fn a_server_that_lags_sends_its_clients_to_one_that_is_current() {
         return;
     };
     servers.cluster.place(0, &place.join("s1"));
-    (1..3).for_each(|n| servers.start_server(n, &[]));
+    (1..3).for_each(|n| servers.start_server(n, &["--found-with=majority"]));
     servers.cluster.wait_ready();
     servers.start_server(0, &[]);
     let (mut reader, mut writer) = (servers.connect(0, &Hello::new(20_000)), servers.open(1));
