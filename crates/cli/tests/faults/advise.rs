@@ -272,10 +272,11 @@ fn a_redis_that_hangs_needs_a_longer_ttl() {
     }
     advised(&set.cluster, "ttl_too_short");
     let found = findings(&set.cluster);
-    assert!(
-        found["failovers"]["released"]["leaderless_ms"].as_u64() >= Some(6_000),
-        "{found}"
-    );
+    // The agent releases the tenure and closes its session, and either may end the tenure.
+    let causes = found["causes"].as_array().unwrap().iter();
+    let hangs = causes.filter(|it| it["cause"] == "database_hung");
+    let leaderless_ms = hangs.filter_map(|it| it["groups"]["leaderless_ms"].as_u64());
+    assert!(leaderless_ms.sum::<u64>() >= 6_000, "{found}");
 }
 
 #[test]
