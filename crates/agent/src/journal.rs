@@ -184,10 +184,10 @@ impl Journal {
         Ok(Some(lock))
     }
 
-    /// Like [`Self::try_lock`], but only says whether a command still runs.
+    /// Whether a command still holds the lock. Kills what a lost supervisor has left.
     pub(crate) fn is_in_use(&self) -> io::Result<bool> {
         match self.try_lock()? {
-            // Closing is not enough: a child that is just being started shares the open file.
+            // A child between fork and exec shares this file, so closing would not unlock it.
             Some(lock) => lock.unlock().map(|()| false),
             None => Ok(true),
         }

@@ -93,7 +93,7 @@ impl hyper::service::Service<Request<Incoming>> for Service {
     type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
-        // A browser sends gRPC's content type only with a permission that we never give.
+        // gRPC needs no check: its content type takes a CORS preflight, which we never pass.
         let is_json = !is_grpc(request.headers());
         if is_json && cross_origin::is_foreign(&request) {
             return Box::pin(std::future::ready(Ok(cross_origin::refusal())));

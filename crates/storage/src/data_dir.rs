@@ -71,7 +71,7 @@ pub struct DataDir {
 
 impl Drop for DataDir {
     fn drop(&mut self) {
-        // Closing is not enough: a child that is just being started shares the open file.
+        // A child between fork and exec shares this file, so closing would not unlock it.
         let _ = self.lock.unlock();
     }
 }

@@ -67,7 +67,7 @@ impl StateFile {
 
 impl Drop for StateFile {
     fn drop(&mut self) {
-        // Closing is not enough: a child that is just being started shares the open file.
+        // A child between fork and exec shares this file, so closing would not unlock it.
         let _ = self.lock.unlock();
     }
 }

@@ -26,7 +26,7 @@ struct Credentials {
 }
 
 impl Credentials {
-    /// Whether they satisfy a login. Any do if that has no password.
+    /// Whether these credentials match `login`. Always true if `login` has no password.
     fn satisfy(&self, login: &Login) -> bool {
         // Comparing digests takes no time that depends on the password.
         let hash = |text: &str| digest(&SHA256, text.as_bytes());
@@ -163,7 +163,8 @@ impl Client<'_> {
         Ok(Reply::ok())
     }
 
-    /// Where everybody may ask for the primary, moving it takes the login of that set's Redis.
+    /// Whether this client may order a failover. On a port without a password, it must have
+    /// logged in with the credentials of the set's Redis.
     fn may_order(&self, set: &str) -> bool {
         let redis = self.port.settings.get(set).and_then(|it| it.redis.as_ref());
         let login = redis.map(RedisConfig::login);

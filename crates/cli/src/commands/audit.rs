@@ -129,7 +129,7 @@ enum Verb {
 
 #[derive(Clone, Debug, clap::Args)]
 struct When {
-    /// Only from then on: `1d` ago, or `2026-12-01T10:00`, in UTC or with an offset.
+    /// Start of the period: `1d` ago, or `2026-12-01T10:00`, in UTC or with an offset.
     #[arg(long, value_name = "TIME", value_parser = moment)]
     since: Option<WallTime>,
     /// Only until then.

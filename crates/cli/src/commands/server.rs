@@ -225,7 +225,7 @@ impl ServerArgs {
                 output::note(format!("warning: {doubt}"));
             }
             let mut shown = ConfigFile::from(&config);
-            // It is an unsalted hash of the password that bypasses all ACLs.
+            // The digest is an unsalted hash of the superuser's password, so it is a secret.
             if let Some(digest) = &mut shown.zookeeper.super_digest {
                 *digest = "(hidden)".to_owned();
             }

@@ -242,7 +242,6 @@ impl HostsFile {
             peer_listen: Some(listen_address(&profile.host, self.peer_port)),
             metrics_listen: (self.metrics_port).map(|port| listen_address(&profile.host, port)),
             initial_cluster: Some(profile.founders.clone()),
-            // Otherwise two hosts with empty disks would found a second cluster.
             client_tls: tls.clone(),
             peer_tls: tls,
             feature_level_max,

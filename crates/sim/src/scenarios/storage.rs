@@ -286,7 +286,8 @@ pub(super) const ALL_DISKS_SLOW: Scenario = Scenario {
         }));
         let mut setup = peaceful(3, again(ms(8_000), ms(1), 1, &crash));
         setup.sync = ms(100);
-        // So far below a sync that waiting for late votes is not enough by itself.
+        // The election timeout is far shorter than a sync. Otherwise the rule for late votes would
+        // elect a leader by itself, and the rule for slow syncs would go untested.
         setup.timing.heartbeat_interval = ms(5);
         setup.timing.election_timeout = ms(25);
         setup.timing_bounds.heartbeat_min = ms(5);

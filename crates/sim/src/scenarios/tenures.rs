@@ -75,7 +75,7 @@ pub(super) const SLOW_REVOCATION: Scenario = Scenario {
     setup: || {
         let (every, times) = (ms(2_000), 9);
         let slow = (0..3).flat_map(|server| {
-            // The revocation outlasts the interval of keep-alives, and the successor's grant is fast.
+            // Slow enough for a keep-alive to overtake the revocation; over before the next grant.
             let slow = Fault::SlowDisk {
                 server,
                 latency: ms(350),
@@ -252,7 +252,7 @@ pub(super) const ROLLING_WORK: Scenario = Scenario {
         let mut setup = peaceful(3, together((0..3).map(kill)));
         setup.operates = true;
         setup.faulty_for = ms(41_000);
-        // Or the steps would mostly wait for an agent's report, or for the operator.
+        // Callers act often, so that steps do not mostly wait for agents and the operator.
         setup.think_max = ms(40);
         setup
     },

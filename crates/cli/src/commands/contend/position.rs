@@ -30,7 +30,7 @@ pub(super) async fn check_groups(client: &Client, groups: &[GroupName]) -> anyho
     while let Some((name, found)) = lookups.next().await {
         let spec = match found {
             Ok(found) => found.group.spec,
-            // Contending reports these, with their remedies.
+            // The later call to contend reports these errors, with a hint.
             Err(error) if matches!(error.api_kind(), Some(UnknownGroup | PermissionDenied)) => {
                 continue;
             }
