@@ -62,7 +62,6 @@ pub struct RulesError {
 pub struct Rules {
     is_automatic: bool,
     rules: Vec<(Pattern, Rule)>,
-    warnings: Vec<RulesError>,
 }
 
 /// The keys of a rule.
@@ -147,17 +146,18 @@ impl Rule {
         Ok(pattern)
     }
 
-    /// The byte offset and cause of what is probably a mistake.
-    fn doubt(&self) -> Option<(usize, String)> {
-        let keys = self.keys.as_ref()?;
-        let (text, at) = (keys.get_ref(), keys.span().start);
-        text.split_once('[')?.1.contains(']').then(|| {
-            let cause = format!(
-                "`keys` takes the brackets of {text:?} as plain text; write `glob` for a class of \
-                 characters, or `glob` with `\\[` for a bracket"
-            );
-            (at, cause)
-        })
+    /// Such a rule would miss its keys, and leave their writes to a later one.
+    fn check_brackets(&self) -> Result<(), (usize, String)> {
+        let has_brackets = |text: &str| text.split_once('[').is_some_and(|it| it.1.contains(']'));
+        let Some(keys) = (self.keys.as_ref()).filter(|keys| has_brackets(keys.get_ref())) else {
+            return Ok(());
+        };
+        let cause = format!(
+            "`keys` takes the brackets of {:?} as plain text; write `glob` for a class of \
+             characters, or `glob` with `\\[` for a bracket",
+            keys.get_ref()
+        );
+        Err((keys.span().start, cause))
     }
 }
 
@@ -177,23 +177,16 @@ impl Rules {
         let file: File = (Reader::of::<File>().read(text))
             .map_err(|Mistake { line, cause }| RulesError { line, cause })?
             .value;
-        let (mut rules, mut warnings) = (Vec::new(), Vec::new());
+        let mut rules = Vec::new();
         for rule in file.rule {
             let (start, rule) = (rule.span().start, rule.into_inner());
-            warnings.extend(rule.doubt().map(error));
+            rule.check_brackets().map_err(error)?;
             rules.push((rule.check(start, &rules).map_err(error)?, rule));
         }
         Ok(Self {
             is_automatic: file.automatic,
             rules,
-            warnings,
         })
-    }
-
-    /// The rules that are valid, but probably match other keys than their author meant.
-    #[must_use]
-    pub fn warnings(&self) -> &[RulesError] {
-        &self.warnings
     }
 
     /// Whether each new tail is merged without an operator's order.
@@ -256,21 +249,17 @@ mod tests {
     }
 
     #[test]
-    fn brackets_are_a_class_in_glob_and_text_with_a_warning_in_keys() {
-        let text = "[[rule]]\nkeys = 's:[0-9]*'\nmerge = 'hold'\n\
-                    [[rule]]\nglob = 's:[0-9]*'\nmerge = 'add'";
-        let rules = Rules::parse(text.as_bytes()).unwrap();
+    fn brackets_are_a_class_in_glob_and_refused_in_keys() {
+        let parse = |field| {
+            Rules::parse(format!("[[rule]]\n{field} = 's:[0-9]*'\nmerge = 'add'").as_bytes())
+        };
+        let rules = parse("glob").unwrap();
         let merge_of = |key: &str| {
             let change = Change::new(key.into(), crate::Effect::Other, Vec::new());
             rules.find(&change).map(|rule| rule.merge)
         };
-        assert_eq!(
-            ["s:[0-9]", "s:1", "s:x"].map(merge_of),
-            [Some(Strategy::Hold), Some(Strategy::Add), None]
-        );
-        let [warning] = rules.warnings() else {
-            panic!("{:?}", rules.warnings());
-        };
-        assert!(warning.to_string().starts_with("line 2: `keys` takes"));
+        assert_eq!(["s:1", "s:x"].map(merge_of), [Some(Strategy::Add), None]);
+        let refusal = parse("keys").err().unwrap().to_string();
+        assert!(refusal.starts_with("line 2: `keys` takes"), "{refusal}");
     }
 }

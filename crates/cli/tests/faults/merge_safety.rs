@@ -357,13 +357,13 @@ fn brackets_in_a_keys_pattern_get_a_warning() {
         "",
         "redis.address = '127.0.0.1:1'\nmerge_rules = 'rules.toml'",
     );
-    for (field, is_warned) in [("keys", true), ("glob", false)] {
+    for (field, is_refused) in [("keys", true), ("glob", false)] {
         let rules = format!("[[rule]]\n{field} = 'stock:[0-9]*'\nmerge = 'add'");
         std::fs::write(home.join("rules.toml"), rules).unwrap();
         let mut check = quorate();
         check.args(["agent", "--check-config", "--config", "agent.toml"]);
         let said = run(check.current_dir(home));
-        let has_warning = said.err.contains("line 2: `keys` takes the brackets");
-        assert_eq!((said.code, has_warning), (0, is_warned), "{said:?}");
+        let names_cause = said.err.contains("line 2: `keys` takes the brackets");
+        assert_eq!([said.code != 0, names_cause], [is_refused; 2], "{said:?}");
     }
 }
