@@ -13,6 +13,7 @@ mod light;
 mod load;
 mod moves;
 mod outcome;
+mod scratch;
 mod sdk;
 mod servers;
 mod usage;
@@ -150,8 +151,17 @@ impl BenchArgs {
             );
             return Err(Failure::usage(what).into());
         }
+        let mut stops = quorate_frontend::signals::StopSignals::listen()?;
+        let endpoint = &context.endpoints[0];
+        scratch::check_unused(endpoint).await?;
         for case in cases {
-            let outcome = measure(&context.endpoints, case, self.load.settings()).await?;
+            let outcome = tokio::select! {
+                outcome = measure(&context.endpoints, case, self.load.settings()) => outcome,
+                _ = stops.next() => Err(anyhow::anyhow!("{case} was interrupted")),
+            };
+            let deleted = scratch::delete(endpoint).await;
+            let outcome = outcome?;
+            deleted?;
             if context.format == Format::Json {
                 output::json_line(&outcome)?;
             }

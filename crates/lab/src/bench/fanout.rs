@@ -18,7 +18,7 @@ use super::usage::Usage;
 /// Writes a second while watchers are told.
 const WRITES: u64 = 300;
 /// The key that is watched.
-const WATCHED: &str = "bench-watched";
+const WATCHED: &str = "bench/watched";
 /// Maximum time between two answers.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -96,7 +96,7 @@ pub(super) async fn elect(
     case: Case,
     settings: Settings,
 ) -> anyhow::Result<Outcome> {
-    const LEADER: &str = "bench-leader";
+    const LEADER: &str = "bench/leader";
     let connections = connect(endpoints).await?;
     let put = methods(&connections, "etcdserverpb.KV/Put");
     let revoke = methods(&connections, "etcdserverpb.Lease/LeaseRevoke");
