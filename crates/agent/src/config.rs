@@ -161,7 +161,7 @@ impl Config {
     /// [`ConfigError`]: the first mistake.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let Parsed { value, slips } = Self::reader().read(text)?;
-        let config = Self { slips, ..value };
+        let mut config = Self { slips, ..value };
         let has_work =
             config.health.is_some() || quorate_settings::line_of(text, "commands").is_some();
         if !has_work && config.databases.is_empty() {
@@ -171,6 +171,15 @@ impl Config {
         crate::database::config::check(&config)?;
         for name in config.databases.keys() {
             config.for_database(name, None).check()?;
+        }
+        // Without any probe, an operation would stop this node's neighbour while it is down.
+        let restart = config.commands.get("restart");
+        if let Some(restart) = restart.filter(|restart| !restart.check.is_empty()) {
+            config.health.get_or_insert_with(|| HealthCommand {
+                run: restart.check.clone(),
+                interval: None,
+                timeout: None,
+            });
         }
         Ok(config)
     }
@@ -281,8 +290,7 @@ impl Config {
         let mut addresses = databases.chain(endpoints.iter().map(String::as_str));
         let remote = (addresses.find(|it| is_remote(it))).filter(|_| self.slips().count() == 0);
         let addresses = remote.map(|remote| self.loopback_warnings(remote));
-        let rules = self.databases.values().flat_map(DatabaseConfig::warnings);
-        rules.chain(addresses.into_iter().flatten())
+        addresses.into_iter().flatten()
     }
 
     /// Names each announced address that only this host can reach, although `remote` is in use.
