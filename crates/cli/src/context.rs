@@ -200,6 +200,20 @@ impl Context {
         Ok(client.with_tls_files(TlsFiles { ca, identity }))
     }
 
+    /// A client that shows no certificate, to find out what a server gives to strangers.
+    pub(crate) fn anonymous_client(
+        &self,
+        endpoints: &[String],
+        cacert: Option<PathBuf>,
+    ) -> anyhow::Result<Client> {
+        let certificates = Certificates {
+            cacert: cacert.or(self.global.cacert.clone()),
+            cert: None,
+            key: None,
+        };
+        Ok(Client::lazy(endpoints, self.options(&certificates)?)?)
+    }
+
     fn options(&self, certificates: &Certificates) -> anyhow::Result<ClientOptions> {
         let read = |path: &Option<PathBuf>| path.as_deref().map(input::read).transpose();
         let ca = read(&certificates.cacert)?;

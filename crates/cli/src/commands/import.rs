@@ -9,6 +9,7 @@
 mod copy;
 mod follow;
 mod leases;
+mod openness;
 mod sink;
 pub(super) mod zookeeper;
 
@@ -25,6 +26,7 @@ use crate::exit::{Code, Failure};
 use crate::flags::duration;
 use crate::input::{List, words};
 use crate::output::{self, Format};
+use openness::Demand;
 use sink::Sink;
 
 /// Keys that Quorate's servers write themselves: neither copied nor compared.
@@ -38,7 +40,8 @@ These steps never leave two leaders (docs/guides/moving-from-etcd.md):
      It copies everything, then follows changes. Leave it running.
   2. Stop everything that writes to the source, or lock it out: enable authentication with a user
      that only this command knows (--from-user).
-  3. Send SIGUSR1 to this command, or start it again with --cut-over. It waits until everything is
+  3. Send SIGUSR1 to this command, or start it again with --cut-over (and --source-was-open, if
+     you have locked it in step 2). It waits until everything is
      copied, and compares both sides.
   4. When it says so, point the clients at the destination. They must never write to the source.
 
@@ -80,6 +83,9 @@ struct EtcdArgs {
     /// Cut over once everything is copied. First stop everything that writes to the source.
     #[arg(long)]
     cut_over: bool,
+    /// Copy although the destination lets in readers whom the source refuses.
+    #[arg(long)]
+    source_was_open: bool,
     /// Cut over only after the source has not changed for this long.
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "3s")]
     quiet: Duration,
@@ -203,13 +209,13 @@ impl EtcdArgs {
             return Err(failure.with_hint(hint).into());
         }
         let files = [&self.from_cacert, &self.from_cert, &self.from_key];
-        let login = self.from_user.as_ref().zip(self.from_password.as_ref());
-        let from = key_space(context, &self.from, files, login)?;
+        let from = Clients::of(context, &self.from, files)?;
         let files = [&self.to_cacert, &self.to_cert, &self.to_key];
+        let to = Clients::of(context, &self.to, files)?;
+        let login = self.from_user.as_ref().zip(self.from_password.as_ref());
+        let source = Side::reach(from.logged_in(login), "source").await?;
         let login = self.to_user.as_ref().zip(self.to_password.as_ref());
-        let to = key_space(context, &self.to, files, login)?;
-        let source = Side::reach(from, "source").await?;
-        let destination = Side::reach(to, "destination").await?;
+        let destination = Side::reach(to.logged_in(login), "destination").await?;
         if source.cluster == destination.cluster {
             let what = format!(
                 "source and destination are the same cluster, {:x}",
@@ -217,33 +223,60 @@ impl EtcdArgs {
             );
             return Err(Failure::usage(what).into());
         }
+        if !self.source_was_open {
+            let (of_source, of_destination) = tokio::join!(from.demand(), to.demand());
+            of_source.check_destination(of_destination)?;
+        }
         let sink = Sink::open(destination.clone(), source.cluster).await?;
         let run = follow::Run::new(context.format(), source, destination, sink);
         run.run(self.cut_over, self.quiet, self.patience).await
     }
 }
 
-/// One side's key space. `files` are its CA certificate, and the client's certificate and key.
-fn key_space(
-    context: &Context,
-    endpoints: &[List<String>],
-    files: [&Option<PathBuf>; 3],
-    login: Option<(&String, &String)>,
-) -> anyhow::Result<Kv> {
-    let mut endpoints = List::all(endpoints);
-    let is_own = endpoints.is_empty();
-    if is_own {
-        endpoints = context.endpoints().to_vec();
+/// Clients of one side's key space, with ever more credentials.
+struct Clients {
+    anonymous: Kv,
+    certified: Kv,
+    /// With --user, if this side is the cluster of --endpoints.
+    own: Kv,
+}
+
+impl Clients {
+    /// `files` are the side's CA certificate, and the client's certificate and key.
+    fn of(
+        context: &Context,
+        endpoints: &[List<String>],
+        files: [&Option<PathBuf>; 3],
+    ) -> anyhow::Result<Self> {
+        let mut endpoints = List::all(endpoints);
+        let is_own = endpoints.is_empty();
+        if is_own {
+            endpoints = context.endpoints().to_vec();
+        }
+        let [cacert, cert, key] = files.map(Option::clone);
+        let anonymous = context.anonymous_client(&endpoints, cacert.clone())?.kv();
+        let client = context.client_with(&endpoints, Certificates { cacert, cert, key })?;
+        Ok(Self {
+            anonymous,
+            certified: client.kv(),
+            own: if is_own {
+                context.of_cluster(client).kv()
+            } else {
+                client.kv()
+            },
+        })
     }
-    let [cacert, cert, key] = files.map(Option::clone);
-    let mut client = context.client_with(&endpoints, Certificates { cacert, cert, key })?;
-    if is_own {
-        client = context.of_cluster(client);
+
+    fn logged_in(&self, login: Option<(&String, &String)>) -> Kv {
+        match login {
+            Some((user, password)) => self.own.clone().with_user(user, password),
+            None => self.own.clone(),
+        }
     }
-    Ok(match login {
-        Some((user, password)) => client.kv().with_user(user, password),
-        None => client.kv(),
-    })
+
+    async fn demand(&self) -> Demand {
+        Demand::of(&self.anonymous, &self.certified).await
+    }
 }
 
 fn is_reserved(key: &[u8]) -> bool {

@@ -8,7 +8,7 @@ mod source;
 use std::path::PathBuf;
 
 use quorate_client::Client;
-use quorate_client::api::{MESSAGE_BYTES_MAX, TreeSession, Znode, ZnodePage};
+use quorate_client::api::{MESSAGE_BYTES_MAX, TreeSession, Znode, ZnodeAcl, ZnodePage};
 use serde::Serialize;
 
 use self::source::{Source, Tree};
@@ -106,6 +106,21 @@ pub(crate) fn in_use(tree: &ZnodePage) -> Failure {
     Failure::new(Code::Conflict, message).with_hint(hint)
 }
 
+/// A cluster that lets a caller without credentials import also gives its snapshots to anybody.
+fn refuse_exposure(znodes: &[Znode], is_caller_known: bool) -> Result<(), Failure> {
+    let is_public = |entry: &ZnodeAcl| entry.scheme == "world" && entry.perms & 1 != 0;
+    let protected = znodes.iter().find(|znode| !znode.acl.iter().any(is_public));
+    let Some(znode) = protected.filter(|_| !is_caller_known) else {
+        return Ok(());
+    };
+    let message = format!(
+        "an ACL protects {:?}, but anybody may use Quorate's client port, so the copy would be more open than its source",
+        znode.path
+    );
+    let hint = "require client certificates, or turn access control on and give --user; see docs/guides/access.md";
+    Err(Failure::new(Code::Conflict, message).with_hint(hint))
+}
+
 impl ZooKeeperArgs {
     pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         if self.abandon {
@@ -121,8 +136,14 @@ impl ZooKeeperArgs {
             let message = format!("the ensemble is empty, and would replace {replaced} znodes");
             return Err(Failure::usage(message).with_hint("check --from").into());
         }
+        let is_known = context.has_certificates() || context.user().is_some();
+        let exposure = refuse_exposure(&tree.znodes, is_known);
+        if let (Err(failure), true) = (&exposure, self.careful.dry_run) {
+            output::note(format!("warning: {failure}"));
+        }
         if !self.careful.dry_run {
             refuse_sessions(&tree)?;
+            exposure?;
             if replaced > 0 {
                 let question =
                     format!("Delete Quorate's {replaced} znodes, and copy the ensemble's?");

@@ -51,7 +51,10 @@ fn an_import_is_refused_if_it_would_need_approvals() {
 
 #[test]
 fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
-    let (source, target) = (Servers::start(1, &[]), Servers::start(1, &[]));
+    let (source, target) = (
+        Servers::start(1, &[]),
+        Servers::start(1, &["--zookeeper-user=app"]),
+    );
     let mut app = source.open(0);
     let item = create("/queue/é ", &[b'x'; 2_000], Create::SEQUENTIAL);
     ok(&mut app, &log_in());
@@ -87,6 +90,19 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
     run(dry_run.arg("--from-logins").arg(&logins)).fails(2, "the quota leaves");
     import(&[]).fails(4, r#"ephemeral znodes, such as "/live""#);
     ok(&mut app, &delete("/live"));
+    import(&[]).fails(4, "more open than its source");
+    let admin = ["access", "add-user", "ada"];
+    fed(&mut target.cluster.quorate(&admin), "pw").ok();
+    for words in ["grant ada admin", "grant app node zookeeper/", "enable"] {
+        (target.cluster)
+            .run(&[&["access"], &*Vec::from_iter(words.split(' '))].concat())
+            .ok();
+    }
+    let import = |flags: &[&str]| {
+        let mut command = (target.cluster).quorate(&["import", "zookeeper", "--from", &from]);
+        command.envs([("QUORATE_USER", "ada"), ("QUORATE_PASSWORD", "pw")]);
+        run(command.arg("--from-logins").arg(&logins).args(flags))
+    };
     assert!(import(&[]).ok().contains("verified 301 znodes"));
     import(&[]).fails(4, "already has znodes");
     ok(&mut app, &create("/later", b"", Create::PERSISTENT));
@@ -108,7 +124,7 @@ fn an_import_waits_for_the_applications_and_keeps_versions_counters_and_acls() {
         "{dry_run:?}"
     );
     let out = target.cluster.directory().join("out").display().to_string();
-    let export = target.cluster.run(&["export", "zookeeper", "--out", &out]);
+    let export = commands_by_users(&target.cluster)("ada", &["export", "zookeeper", "--out", &out]);
     export.fails(4, "clients use Quorate: session");
 }
 
