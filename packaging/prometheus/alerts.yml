@@ -296,6 +296,23 @@ groups:
           runbook_url: "{{ or $externalLabels.quorate_docs `file:///usr/share/doc/quorate/docs` }}\
             /guides/runbook-load.md#quoratezookeeperclientsrefused"
 
+      - alert: QuorateNeedsAttention
+        # All that `quorate status` lists for the cluster, except what has an alert of its own.
+        expr: |
+          max by (cluster, code) (
+            quorate_problems{
+              code!~"agents_missing|alarm|degraded|divergences_.*|group_leaderless|key_space_fills",
+              code!~"leader_failed|no_primary|nodes_unhealthy|operations_paused|primary_unknown",
+              code!~"set_recovered|shards_.*"
+            }
+          ) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Problems of the kind {{ $labels.code }}: {{ $value }}."
+          runbook_url: "{{ or $externalLabels.quorate_docs `file:///usr/share/doc/quorate/docs` }}\
+            /guides/runbook-groups.md#quorateneedsattention"
+
       - alert: QuorateGroupsVacant
         # Counts no group that its last contender has left in order.
         expr: max by (cluster) (quorate_groups_leaderless) > 0

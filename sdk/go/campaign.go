@@ -47,7 +47,8 @@ type campaign struct {
 type contention struct {
 	candidacy   candidacy
 	paused      bool // It stays out of the group for a while.
-	wasElected  bool
+	hasJoined   bool // It has contended, so an unknown group was deleted.
+	isOrphaned  bool // It has warned of that.
 	requests    uint64 // Counts changes of the candidacy, to recognize outdated answers.
 	unconfirmed int    // Withdrawals and releases that are on the way.
 }
@@ -82,7 +83,7 @@ func (c *campaign) onEvent(event session.Event) {
 	case event.Kind == lease.Elected, event.Kind == lease.Activated:
 		if !isCurrent {
 			c.tenure = &tenure{handle: event.Tenure, prepared: c.ready == nil}
-			c.wasElected = true
+			c.hasJoined = true
 		}
 		if event.Kind == lease.Activated {
 			c.tenure.phase = active
@@ -246,14 +247,18 @@ func (c *campaign) contend() {
 func (c *campaign) onContended(err error) {
 	switch code := rpc.Code(err); {
 	case err == nil:
-		c.candidacy = contending
+		c.candidacy, c.hasJoined, c.isOrphaned = contending, true, false
 	case errors.Is(err, session.ErrOver), code == "session-revoked":
 		// The next session contends again.
-	case code == "unknown-group":
-		if c.wasElected {
-			c.warn("the group was deleted; creating it again with the default settings")
+	case code == "unknown-group" && c.hasJoined:
+		// Creating it would drop the rules that it had.
+		if !c.isOrphaned {
+			c.warn("the group was deleted; waiting until it is created again")
 		}
-		c.candidacy, c.paused, c.wasElected = absent, true, false
+		c.isOrphaned = true
+		c.pause()
+	case code == "unknown-group":
+		c.candidacy, c.paused = absent, true
 		c.node.create(c)
 	case code == "group-deleting", rpc.IsTransient(err):
 		c.pause()

@@ -158,7 +158,7 @@ func TestNodeStaysOutWhileWorkOutlivesItsTenure(t *testing.T) {
 	slow.runAbove(stuck.Token())
 }
 
-func TestDeletedGroupIsCreatedAgain(t *testing.T) {
+func TestDeletedGroupStaysDeletedAndIsLedOnceItIsBack(t *testing.T) {
 	cluster, client := setUp(t)
 	began := time.Now()
 	a := lead(t, newNode(t, client, quorate.NodeOptions{}), "g")
@@ -172,6 +172,9 @@ func TestDeletedGroupIsCreatedAgain(t *testing.T) {
 	cluster.Run("group", "delete", "g")
 	receive(t, deleted)
 	wantIs(t, context.Cause(first.ctx), quorate.ErrLost)
+	time.Sleep(2 * time.Second)
+	// This fails if the node has created it.
+	cluster.Run("group", "create", "g")
 	a.runAbove(first.Token())
 	if time.Since(began) >= 30*time.Second {
 		t.Error("only the periodic check has found the deletion")

@@ -15,7 +15,7 @@ import (
 const (
 	// Timers stand still during a suspend, so the lease is read at least this often.
 	leaseCheckInterval = 100 * time.Millisecond
-	// A deletion or a lost role tells a standby nothing, so it asks this often.
+	// A standby may miss a deletion, and hears of no lost role, so it asks this often.
 	recontendInterval = 30 * time.Second
 	healthInterval    = 100 * time.Millisecond
 )
@@ -168,6 +168,10 @@ func (n *Node) onEvent(event session.Event) {
 	switch {
 	case event.Kind == session.Extended:
 		n.checkLease()
+	case event.Kind == session.GroupDeleted:
+		if c := n.campaigns[event.Key.Group]; c != nil {
+			c.contendAgain()
+		}
 	case event.Kind == lease.Poll:
 		event.Tenure.Answer(0)
 	case event.Kind == lease.CatchUp:

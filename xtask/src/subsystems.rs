@@ -40,7 +40,7 @@ const SERVER: Layers = Layers {
         replica policy witness audit member_changes
         http access
         etcd zookeeper
-        overload slow_leader operation_watch warnings history
+        overload slow_leader operation_watch warnings history problems
         api probes
         port server",
     shared: &[],

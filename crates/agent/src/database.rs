@@ -19,6 +19,7 @@ use std::time::Duration;
 pub use peers::{ask, open_port};
 use quorate_client::{GroupName, NodeHealth, Time};
 use quorate_failover::{Question, Status, View};
+pub use redis::needs::{Durability, Protection};
 pub(crate) use runner::Runner;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot, watch};
 

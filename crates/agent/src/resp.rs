@@ -164,6 +164,8 @@ pub struct Connection {
     bytes_max: usize,
     /// The address that was dialled.
     pub(crate) dialled: Option<std::net::IpAddr>,
+    /// The address of this host from which it was dialled.
+    pub(crate) source: Option<std::net::IpAddr>,
 }
 
 impl Connection {
@@ -173,6 +175,7 @@ impl Connection {
             buffer: Vec::new(),
             bytes_max: FRAME_BYTES_MAX,
             dialled: None,
+            source: None,
         }
     }
 
@@ -183,12 +186,13 @@ impl Connection {
     pub async fn open(address: &str, login: &Login) -> io::Result<Self> {
         let stream = TcpStream::connect(&*quorate_wire::resolve(address).await?).await?;
         stream.set_nodelay(true)?;
-        let dialled = stream.peer_addr()?.ip();
+        let (dialled, source) = (stream.peer_addr()?.ip(), stream.local_addr()?.ip());
         let mut connection = Self::new(match &login.tls {
             Some(files) => files.connect(address, stream).await?,
             None => Box::new(stream),
         });
         (connection.bytes_max, connection.dialled) = (REPLY_BYTES_MAX, Some(dialled));
+        connection.source = Some(source);
         if let Some(password) = &login.password {
             let user = login.user.as_deref().unwrap_or("default");
             connection.call(&["AUTH", user, password]).await?;

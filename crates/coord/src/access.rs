@@ -204,7 +204,32 @@ impl<'a> Roles<'a> {
         Err(denied(caller, action, on))
     }
 
-    pub(crate) fn is_admin(&self, caller: &Principal) -> bool {
+    /// Like [`allow`](Self::allow), for a port. Authentication closes every port, also if etcd's
+    /// API has turned it on. Until access control gives roles their meaning, only administrators
+    /// pass then. Apply must not ask this.
+    ///
+    /// # Errors
+    /// `Denied`: the caller lacks the role.
+    pub fn admit(
+        &self,
+        caller: &Principal,
+        action: Action,
+        on: Option<&str>,
+    ) -> Result<(), Rejection> {
+        if self.auth.is_enabled() && !self.access.is_on && !self.is_admin(caller) {
+            return Err(Rejection::Denied {
+                caller: caller.clone(),
+                action,
+                role: AccessRole::Admin,
+                on: None,
+            });
+        }
+        self.allow(caller, action, on)
+    }
+
+    /// Whether a caller is a user with the role `admin`. Without access control, too, few are.
+    #[must_use]
+    pub fn is_admin(&self, caller: &Principal) -> bool {
         let user = self.auth.user(caller.as_str());
         user.is_some_and(|user| user.roles.contains(ROOT))
     }

@@ -28,7 +28,11 @@ use crate::reply::{Rejection, refuse};
 /// Most prefixes of keys whose changes are recorded.
 const PREFIXES_MAX: usize = 64;
 /// Items are kept for an hour at least, so that a server that was away finds them at the others.
-const RECORD_KEPT_MS_MIN: u64 = 3_600_000;
+pub const RECORD_KEPT_MS_MIN: u64 = 3_600_000;
+/// The retention of a new cluster. No item expires by its age, but only by [`AuditCommand::Expire`].
+///
+/// [`AuditCommand::Expire`]: crate::AuditCommand::Expire
+pub const RECORD_KEPT_WHILE_ROOM: u64 = u64::MAX;
 
 /// The audit log's settings, and the tree over its items.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

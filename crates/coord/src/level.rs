@@ -204,6 +204,8 @@ rules! {
     SnapshotSections = 5,
     /// A set's options are typed. Before, they are labels in the specs of the set and its shards.
     SetOptions = 5,
+    /// A new cluster keeps an audit log, whose oldest items expire when it has grown too large.
+    BoundedAuditLog = 5,
 }
 
 impl Rule {

@@ -42,6 +42,7 @@ pub use audit::command::AuditCommand;
 pub use audit::item::RecordedItem;
 pub use audit::orders::AuditReader;
 pub use audit::outages::OutageList;
+pub use audit::{RECORD_KEPT_MS_MIN, RECORD_KEPT_WHILE_ROOM};
 pub use command::validate::{DEADLINE_MS_MAX, PREFER_MAX};
 pub use command::{AlarmAction, AlarmKind, Command, Envelope, RequestKey};
 pub use divergences::{DivergenceCommand, DivergenceStore};

@@ -176,11 +176,23 @@ pub struct Resync {
     pub is_loading: bool,
 }
 
+/// Where the process that answered runs. An address alone proves nothing: a name may still resolve
+/// to an address that another database has taken.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Site {
+    /// Whether it should run on the agent's host, and does not.
+    pub is_elsewhere: bool,
+    /// Where it keeps its files, if the driver can tell.
+    pub directory: Option<String>,
+}
+
 /// A database after an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observation {
     /// Changes whenever the database may have lost data.
     pub run: String,
+    /// Where it runs.
+    pub site: Site,
     /// Where clients and followers reach it.
     pub address: String,
     /// Its role.
@@ -210,6 +222,8 @@ pub struct Observation {
     pub has_files: bool,
     /// Why it rejects writes, for example with a full disk. It still serves reads, and takes orders.
     pub refusal: Option<String>,
+    /// What it lacks for the guarantee, and the remedy, unless its owner has accepted that.
+    pub weakness: Option<String>,
     /// After [`Order::Save`]: whether the tail is on disk, or was given up.
     pub is_tail_saved: bool,
 }

@@ -10,7 +10,7 @@ mod status;
 mod stored;
 
 pub use driver::{
-    LinkState, Links, Loaded, Log, Observation, Order, Outage, Resync, Role, Shutdown, Tail,
+    LinkState, Links, Loaded, Log, Observation, Order, Outage, Resync, Role, Shutdown, Site, Tail,
 };
 pub use input::{Group, GroupAnswer, Input, Output};
 pub use manager::{Host, Manager, Settings};

@@ -312,6 +312,7 @@ impl Manager {
             return;
         }
         let order = match self.tenure.lead() {
+            _ if self.database.is_stranger() => Order::Observe,
             Some(lead) => self.leader_order(now, lead),
             None => self.follower_order(now),
         };

@@ -8,7 +8,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_types::{DataId, DataPosition, FencingToken, NodeName, ReplicaSet, ShardId, Time};
+use quorate_types::{
+    DataId, DataPosition, FencingToken, NodeHealth, NodeName, ReplicaSet, ShardId, Time,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::driver::Role;
@@ -126,6 +128,9 @@ pub struct Status {
     pub problem: Option<String>,
     /// What will cause an outage later, such as a password that no longer works.
     pub warning: Option<String>,
+    /// As in [`Observation`](crate::Observation).
+    #[serde(default)]
+    pub weakness: Option<String>,
 }
 
 /// The replica set as one agent sees it.
@@ -162,7 +167,11 @@ impl Status {
     /// have the same data.
     pub const IS_FULL: &str = "its Redis has reached `maxmemory`, and refuses writes; delete keys, or raise the limit on all instances";
     /// The only problem of a spare: a healthy database that its set does not need.
-    pub const NO_REPLICA: &str = "the servers have given it no replica";
+    pub const NO_REPLICA: &str = NodeHealth::DATABASE_SPARE;
+    /// The same for a spare that has keys.
+    pub const NO_REPLICA_WITH_DATA: &str = "the servers have given it no replica, and it has data";
+    /// How the problem begins of a database that may not join, because of its weakness.
+    pub const TOO_WEAK: &str = "it cannot join: ";
     /// The problem of a database that is parked for another one's data, and bound by no promise.
     pub const STANDS_ASIDE: &str = "an operator has chosen another instance's data";
 
@@ -197,6 +206,12 @@ impl Status {
         let member = set.member_on(&self.node);
         (self.position.is_some() || self.is_loading)
             && member.is_some_and(|it| Some(it.data) == self.data)
+    }
+
+    /// Whether it is a healthy database that its set does not need.
+    #[must_use]
+    pub fn is_spare(&self) -> bool {
+        (self.problem.as_ref()).is_some_and(|problem| problem.starts_with(Self::NO_REPLICA))
     }
 
     /// Whether it is a member that does not keep up with a primary.

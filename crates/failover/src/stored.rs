@@ -1,5 +1,6 @@
 //! What an agent keeps on disk, and how it turns a database's history into a position.
 
+mod ownership;
 mod restart;
 mod rollback;
 mod tail;
@@ -43,6 +44,9 @@ struct Fork {
     /// Without a base: what the append-only file had reached that it began with.
     #[serde(default)]
     loaded: Option<DataPosition>,
+    /// The history that it began with, if that is older than the set.
+    #[serde(default)]
+    adopted: Option<String>,
 }
 
 /// One copy of the data. Its vote ends with it.
@@ -115,6 +119,9 @@ pub struct Stored {
     pub(crate) link_promise: Option<Promise>,
     pub(crate) lineages: Vec<Lineage>,
     copy: Option<Identity>,
+    /// Where the database keeps its files.
+    #[serde(default)]
+    directory: Option<String>,
     /// The last tenure that the data joined.
     joined: FencingToken,
     /// The rank of the files that it last saved as a primary without a backlog. They have no
@@ -146,6 +153,7 @@ impl Stored {
             promise: self.promise,
             link_promise: self.link_promise,
             last_session: self.last_session.take(),
+            directory: self.directory.take(),
             ..Self::default()
         };
     }
@@ -172,6 +180,7 @@ impl Stored {
         if is_new {
             self.replace_copy(seen, new_id());
         }
+        self.directory.clone_from(&seen.site.directory);
         let is_empty = matches!(seen.log, Log::History { is_empty: true, .. });
         let copy = self.copy.as_mut().expect("it was made above");
         copy.lacks_files |= is_new && is_empty && self.had_files;
@@ -226,12 +235,14 @@ impl Stored {
             parent: None,
             base,
             loaded,
+            adopted: None,
         };
         self.end_fork();
         let Log::History { id, offset, .. } = log else {
             return self.add_lineage(token.to_string(), fork, 0);
         };
         (fork.start, fork.parent) = (offset.unwrap_or(0), base.map(|_| id.clone()));
+        fork.adopted = base.is_none().then(|| id.clone());
         self.copy.as_mut().expect("a log was observed").fork = Some(fork);
     }
 
@@ -248,6 +259,7 @@ impl Stored {
         let known = self.lineages.iter_mut().map(|lineage| &mut lineage.fork);
         for fork in own.chain(known).filter(|fork| fork.token == self.led) {
             (fork.parent, fork.base, fork.loaded) = (None, None, None);
+            fork.adopted = None;
         }
     }
 
@@ -358,6 +370,7 @@ mod tests {
     pub(super) fn seen(run: &str, role: Role, history: &str, offset: u64) -> Observation {
         Observation {
             run: run.into(),
+            site: crate::Site::default(),
             address: String::new(),
             role,
             log: Log::History {
@@ -379,6 +392,7 @@ mod tests {
             resync: None,
             has_files: true,
             refusal: None,
+            weakness: None,
             is_tail_saved: false,
         }
     }
@@ -393,6 +407,7 @@ mod tests {
                 parent: None,
                 base: None,
                 loaded: None,
+                adopted: None,
             },
             serial: 0,
         };
@@ -495,6 +510,7 @@ mod tests {
                 parent: None,
                 base: Some(base),
                 loaded: None,
+                adopted: None,
             },
             serial: 0,
         }));

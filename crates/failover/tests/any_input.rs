@@ -142,6 +142,11 @@ impl World {
         };
         let seen = Observation {
             run: self.run.to_string(),
+            site: quorate_failover::Site {
+                is_elsewhere: self.rarely(),
+                directory: Some(self.rarely().to_string()),
+            },
+            weakness: self.rarely().then(|| "what".into()),
             address: "n0".into(),
             role: self.role.clone(),
             log,

@@ -1,6 +1,10 @@
 // Reads /api/v1, and logs in (docs/reference/http-api.md).
 
-/** @typedef {{server: string, user: string, is_stale: boolean, age_ms: number}} Meta */
+/**
+ * @typedef {{server: string, user: string, is_team: boolean, is_stale: boolean, age_ms: number,
+ *   others: Record<string, string>}} Meta
+ * @typedef {{code: string, message: string, subject: string, owner: string, remedy: string}} Problem
+ */
 /** @template T @typedef {{items: T[], next: string | null}} Page */
 
 const TIMEOUT_MS = 5000;
@@ -15,7 +19,7 @@ export class Refusal extends Error {
   /** @param {number} status @param {string} body */
   constructor(status, body) {
     const fields = body.startsWith("{") ? JSON.parse(body) : {};
-    super(fields.error ?? fields.message ?? body.trim());
+    super((fields.error ?? fields.message ?? body.trim()).replace(/^etcdserver: /, ""));
     this.status = status;
   }
 }
@@ -35,17 +39,24 @@ async function request(path, options) {
 
 /** @param {Record<string, string>} login */
 export async function logIn(login) {
-  const { token } = await request("/v3/auth/authenticate", {
+  const signed = await request("/v3/auth/authenticate", {
     method: "POST",
     body: JSON.stringify(login),
+  });
+  // The server can end this one, and it changes nothing.
+  const { token } = await request("/api/v1/login", {
+    method: "POST",
+    headers: { token: signed.token },
   });
   sessionStorage.setItem("token", token);
   credentials = login;
 }
 
-export function logOut() {
+export async function logOut() {
+  const token = sessionStorage.getItem("token") ?? "";
   sessionStorage.removeItem("token");
   credentials = undefined;
+  await fetch("/api/v1/logout", { method: "POST", headers: { token } });
 }
 
 /** @param {string} route @returns {Promise<{meta: Meta}>} */

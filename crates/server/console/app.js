@@ -49,6 +49,8 @@ let turn = 0;
 let timer = 0;
 /** When the data on the page was current; 0 if it has none. */
 let shownAt = 0;
+/** The answer on the page. @type {{meta: import("./api.js").Meta} | undefined} */
+let shown;
 
 /** @param {import("./api.js").Meta} meta */
 function showSource(meta) {
@@ -60,11 +62,31 @@ function showSource(meta) {
     ` from server ${meta.server}`,
     meta.user !== "anonymous" && `, as ${meta.user}`,
   );
-  patch(
-    part("stale"),
-    meta.is_stale &&
-      "Stale: this server cannot confirm its state with a quorum. Another may know more.",
-  );
+}
+
+/** Warns that the page is out of date, and links to the same view on the other servers.
+ * @param {import("./api.js").Meta} meta @param {string} why */
+function showStale(meta, why) {
+  const links = Object.entries(meta.others).flatMap(([name, address]) => [
+    " ",
+    h(
+      "a",
+      { href: `${location.protocol}//${address}${location.pathname}${location.search}` },
+      name,
+    ),
+  ]);
+  patch(part("stale"), why, links.length > 0 && " Ask another server:", links);
+}
+
+/** What no quorum has confirmed is drawn grey. @param {{meta: import("./api.js").Meta}} answer */
+function draw(answer) {
+  const [name, view] = VIEWS.get(route()) ?? [];
+  const title = [name, parameter("name")].filter(Boolean).join(" › ");
+  document.title = `${title} · Quorate`;
+  part("main").classList.toggle("unknown", answer.meta.is_stale);
+  part("main").classList.toggle("team", answer.meta.is_team);
+  patch(part("main"), h("h1", {}, title), view?.(/** @type {never} */ (answer)));
+  showSource(answer.meta);
 }
 
 /** @param {string} [problem] */
@@ -94,13 +116,12 @@ function showFailure(error) {
   const why = error instanceof Refusal ? error.message : "the server does not answer";
   if (status === 401) {
     showLogin();
-  } else if (status >= 500 && shownAt) {
-    patch(part("source"), badge("stale", "warn"));
-    patch(
-      part("stale"),
-      `Stale since ${new Date(shownAt).toISOString().slice(11, 19)} UTC: ${why}.`,
-    );
+  } else if (status >= 500 && shownAt && shown) {
+    draw({ ...shown, meta: { ...shown.meta, is_stale: true } });
+    const since = new Date(shownAt).toISOString().slice(11, 19);
+    showStale(shown.meta, `Stale since ${since} UTC: ${why}.`);
   } else {
+    shownAt = 0;
     patch(part("source"));
     patch(part("stale"));
     patch(part("main"), banner("bad", "This view cannot be shown", why));
@@ -113,15 +134,14 @@ async function refresh() {
   const own = ++turn;
   part("logout").hidden = !sessionStorage.getItem("token");
   try {
-    const view = VIEWS.get(route());
-    if (!view) throw new Refusal(400, "there is no such view");
+    if (!VIEWS.has(route())) throw new Refusal(400, "there is no such view");
     const answer = await read(route() + location.search);
     if (own !== turn) return;
-    const title = [view[0], parameter("name")].filter(Boolean).join(" › ");
-    document.title = `${title} · Quorate`;
-    patch(part("main"), h("h1", {}, title), view[1](/** @type {never} */ (answer)));
-    shownAt = Date.now() - answer.meta.age_ms;
-    showSource(answer.meta);
+    [shown, shownAt] = [answer, Date.now() - answer.meta.age_ms];
+    draw(answer);
+    if (answer.meta.is_stale)
+      showStale(answer.meta, "Stale: this server cannot confirm its state with a quorum.");
+    else patch(part("stale"));
   } catch (error) {
     if (own !== turn || !showFailure(/** @type {Error} */ (error))) return;
   }
@@ -206,10 +226,7 @@ part("theme").addEventListener("click", () => {
   rootStyle.colorScheme = (rootStyle.colorScheme || preferred) === "dark" ? "light" : "dark";
   localStorage.setItem("theme", rootStyle.colorScheme);
 });
-part("logout").addEventListener("click", () => {
-  logOut();
-  open();
-});
+part("logout").addEventListener("click", () => logOut().then(open, open));
 document.addEventListener("visibilitychange", () => {
   if (!document.hidden && !part("login")) refresh();
 });

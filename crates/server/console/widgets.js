@@ -61,6 +61,14 @@ export const nodeLink = (name) => (name ? link(name, "node", { name }) : "–");
 /** @param {string} text @param {Tone} tone */
 export const badge = (text, tone = toneOf(text)) => h(`span.badge.${tone}`, {}, text);
 
+/** @param {import("./api.js").Problem[]} all */
+export const problemTable = (all) =>
+  table(all, "", {
+    Problem: ({ message, remedy }) => (remedy ? message.slice(0, -remedy.length - 2) : message),
+    "What to do": (it) => it.remedy,
+    Who: (it) => it.owner,
+  });
+
 /** @param {Child} title @param {Child[]} children */
 export const card = (title, ...children) =>
   h("section", {}, title && h("h2", {}, title), ...children);
@@ -91,20 +99,28 @@ export function table(rows, empty, columns) {
     h(
       "tr",
       {},
-      Object.values(columns).map((cell) => h("td", {}, cell(row))),
+      Object.entries(columns).map(([name, cell]) => h("td", { "data-label": name }, cell(row))),
     ),
   );
   return h("div.scroll", {}, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
 }
 
+/** The cursor before each one that a link has led to. @type {Map<string, string>} */
+const earlier = new Map();
+
 /** @param {{next: string | null}} page */
 export function pager({ next }) {
   const view = location.pathname.split("/")[2];
   const query = Object.fromEntries(new URLSearchParams(location.search));
+  /** @param {string} after */
+  const page = (after) => url(view, { ...query, after });
+  if (next) earlier.set(page(next), query.after ?? "");
+  const previous = earlier.get(page(query.after ?? ""));
   return h(
     "div.pager",
     {},
-    query.after && link("← First page", view, { ...query, after: "" }),
+    query.after && link("⇤ First page", view, { ...query, after: "" }),
+    previous !== undefined && link("← Previous page", view, { ...query, after: previous }),
     next && link("Next page →", view, { ...query, after: next }),
   );
 }

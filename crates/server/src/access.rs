@@ -4,6 +4,7 @@
 //! The state decides for which groups it is needed: on apply for changes, and in the version that
 //! answers for reads.
 
+pub(crate) mod console_logins;
 pub(crate) mod credential;
 pub(crate) mod token;
 
@@ -40,9 +41,18 @@ pub(crate) enum Refused {
     BadToken,
     /// The caller lacks the role, as this says.
     Denied(String),
+    /// The call is [`Unchecked`], and authentication is off.
+    Unchecked,
     /// This server may not know the caller's rights yet.
     Behind(ApiError),
 }
+
+/// Marks a call from another host, at a port that asks for no certificate and is not `insecure`.
+#[derive(Clone, Copy)]
+pub(crate) struct Unchecked;
+
+pub(crate) const UNCHECKED: &str = "this port checks no caller, so it serves only loopback: set \
+    `client_tls.ca`, run `quorate access enable` over loopback, or set `insecure = true`";
 
 /// How long a refusal waits for this server to have all that is committed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -54,12 +64,24 @@ fn shows_credentials(request: &Request) -> bool {
 }
 
 /// Holds a caller back until this server has caught up after its start. Before that it has the
-/// users and roles of its last snapshot, in which access control may even be off.
+/// users and roles of its last snapshot, in which access control may even be off. Then refuses a
+/// caller whom nothing would check.
 pub(crate) async fn await_rights(
     replica: &ReplicaHandle,
     policy: &Policy,
     request: &mut Request,
 ) -> Result<(), Refused> {
+    // A witness has no users, and no data.
+    if request.extensions().get::<Unchecked>().is_some()
+        && policy.needs.is_some_and(|needs| needs != Nothing)
+        && witness::refusal(replica).is_none()
+        && !replica.version().state.auth().is_enabled()
+    {
+        replica.contact.caught_up().await.map_err(Refused::Behind)?;
+        if !replica.version().state.auth().is_enabled() {
+            return Err(Refused::Unchecked);
+        }
+    }
     if replica.contact.has_caught_up()
         || policy.has(Tag::KeepAlives) && !shows_credentials(request)
         || policy.needs.is_none_or(|needs| needs == Nothing)
@@ -150,35 +172,31 @@ async fn judge(
     }
     credential::catch_up(replica, request).await;
     let version = replica.version();
-    if version.state.auth().is_enabled() && credential::shows_token(request.headers()) {
-        match credential::user_of_token(request, version.state.auth()) {
-            Ok(user) => {
-                let user = user.and_then(|user| Principal::new(&user).ok());
-                request
-                    .extensions_mut()
-                    .insert(user.ok_or(Refused::BadToken)?);
-            }
-            Err(_) if version.state.access().is_guarded() => return Err(Refused::BadToken),
-            Err(_) => {}
-        }
-    }
     let state = &version.state;
-    if !state.access().is_guarded() {
+    let is_open = policy.has(Tag::OpenInEtcd) && !state.access().is_guarded();
+    if !state.auth().is_enabled() || is_open {
         return Ok(());
+    }
+    if credential::shows_token(request.headers()) {
+        let user = console_logins::user_of(request, state.auth())
+            .or_else(|| credential::user_of_token(request, state.auth()).ok()?);
+        let user = user.and_then(|user| Principal::new(&user).ok());
+        (request.extensions_mut()).insert(user.ok_or(Refused::BadToken)?);
     }
     let caller = caller_of(request);
     let Some(user) = state.auth().user(caller.as_str()) else {
         return Err(Refused::Stranger);
     };
     let allowed = match needs {
+        _ if user.roles.contains(ROOT) => Ok(()),
+        // Apply checks no role until then.
+        _ if !state.access().is_guarded() => Err(format!(
+            "{caller:?} is no administrator; other roles count after `quorate access enable`"
+        )),
         Nothing | User => Ok(()),
-        Admin if user.roles.contains(ROOT) => Ok(()),
         Admin => Err(format!("{caller:?} is no administrator")),
         // A forced transfer comes by the same call, and is checked on apply.
-        Role(action) => state
-            .roles()
-            .allow(&caller, action, None)
-            .map_err(|denied| denied.to_string()),
+        Role(action) => (state.roles().allow(&caller, action, None)).map_err(|it| it.to_string()),
     };
     allowed.map_err(Refused::Denied)
 }
@@ -220,6 +238,11 @@ pub(crate) async fn guard(
             StatusCode::UNAUTHORIZED,
             ApiErrorKind::Unauthenticated,
             "the token has ended, or is none of this cluster: log in again".to_owned(),
+        ),
+        Refused::Unchecked => (
+            StatusCode::FORBIDDEN,
+            ApiErrorKind::PermissionDenied,
+            UNCHECKED.to_owned(),
         ),
         Refused::Behind(error) => (StatusCode::SERVICE_UNAVAILABLE, error.kind, error.message),
         Refused::Denied(why) => (StatusCode::FORBIDDEN, ApiErrorKind::PermissionDenied, why),
@@ -272,7 +295,7 @@ pub(crate) fn allow(
 ) -> Result<(), ApiError> {
     state
         .roles()
-        .allow(caller, action, on)
+        .admit(caller, action, on)
         .map_err(|denied| ApiError::new(ApiErrorKind::PermissionDenied, denied.to_string()))
 }
 
@@ -297,5 +320,5 @@ pub(crate) fn allow_waiter(
 
 /// Whether a caller may see the groups with this prefix.
 pub(crate) fn may_view(state: &quorate_coord::State, caller: &Principal, on: &str) -> bool {
-    state.roles().allow(caller, Action::View, Some(on)).is_ok()
+    state.roles().admit(caller, Action::View, Some(on)).is_ok()
 }

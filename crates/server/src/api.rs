@@ -26,7 +26,7 @@ mod approvals;
 mod audit;
 mod convert;
 mod dispatch;
-pub(crate) mod divergences;
+mod divergences;
 mod explain;
 mod handlers;
 mod json;
@@ -46,7 +46,6 @@ mod status;
 mod team_view;
 mod tiles;
 mod tree;
-pub(crate) mod warnings;
 mod watch;
 mod web;
 
@@ -59,6 +58,7 @@ use crate::context::CallContext;
 use crate::history::History;
 use crate::http::headers;
 use crate::member_changes::MemberChanges;
+use crate::problems::Problems;
 use crate::publish::Version;
 use crate::publish::node_hub::NodeHub;
 use crate::replica::{REACH_TIMEOUT, ReplicaHandle, refusal};
@@ -91,7 +91,7 @@ pub(crate) struct NativeApi {
     pub(crate) warnings: Arc<ServerWarnings>,
     pub(crate) zookeeper: Option<Arc<ZooKeeperPort>>,
     pub(crate) sources: StatusSources,
-    pub(crate) lags: lag::Lags,
+    pub(crate) problems: Arc<Problems>,
 }
 
 /// The gRPC service, and the routes of plain HTTP.

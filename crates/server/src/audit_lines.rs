@@ -21,7 +21,7 @@ pub struct Line {
     /// When, in Unix milliseconds.
     pub at_ms: u64,
     /// Who ordered it.
-    by: String,
+    pub(crate) by: String,
     what: String,
     /// What it concerns.
     #[serde(serialize_with = "subjects")]

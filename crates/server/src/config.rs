@@ -424,6 +424,12 @@ impl ServerConfig {
         Ok(())
     }
 
+    /// Whether the client port may serve other hosts only while authentication is on. TLS without
+    /// an authority encrypts, but lets anybody in.
+    pub(crate) fn needs_login(&self) -> bool {
+        !self.insecure && self.client_tls.as_ref().is_some_and(|tls| tls.ca.is_none())
+    }
+
     /// Whether the operator accepts plaintext on the peer port.
     pub(crate) fn allows_plaintext_peers(&self) -> bool {
         self.insecure || is_loopback(self.peer_listen.ip())

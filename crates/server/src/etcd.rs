@@ -45,6 +45,7 @@ mod maintenance;
 mod observe;
 mod passwords;
 mod quota;
+mod reading_right;
 mod reservation;
 mod restore;
 mod waiting;
@@ -131,6 +132,7 @@ impl Etcd {
         };
         tasks::spawn(Arc::clone(&etcd.kv_hub).dispatch_forever());
         tasks::spawn(group_history::trim_group_history_forever(etcd.clone()));
+        tasks::spawn(quota::keep_room_forever(etcd.clone()));
         tasks::spawn(compaction::compact_forever(
             etcd.clone(),
             config.auto_compaction,

@@ -29,15 +29,17 @@ use std::time::{Duration, SystemTime};
 use quorate_consensus::TimingBounds;
 use quorate_coord::{Command, ShardCommand};
 use quorate_types::{
-    ClusterId, ClusterTime, NodeName, ReplicaReport, SessionId, TenureId, TraceId,
+    ClusterId, ClusterTime, GroupName, NodeName, ReplicaReport, SessionId, TenureId, TraceId,
 };
 
+pub(crate) use self::activity::Minute;
 use self::diagnosis::{Crash, Silence, Trouble};
 pub(crate) use self::quorum_gaps::{on_leader_lost, on_quorum_confirmed};
 pub use self::report::{
     Events, Expiry, Failovers, Hour, KeepAlives, LateKeepAlive, LostElection, OutageSum, Report,
     Sample,
 };
+pub(crate) use self::sessions::DeadNode;
 pub use self::timelines::Happening;
 use crate::config::{AutoCompaction, ServerConfig};
 use crate::lock;
@@ -48,6 +50,7 @@ use crate::{clock, tasks};
 
 const FILE: &str = "history.json";
 const HOUR_MS: u64 = 3_600_000;
+const DEAD_KNOWN_MS: u64 = 24 * HOUR_MS;
 const HOURS_MAX: usize = 30 * 24;
 /// The most entries in each list of events.
 const EVENTS_MAX: usize = 4_096;
@@ -196,17 +199,22 @@ impl History {
         }
     }
 
-    /// The nodes whose last session has expired since a time, with when.
-    pub(crate) fn expired_nodes(&self, since_ms: u64) -> BTreeMap<NodeName, u64> {
+    /// The nodes whose last session has expired within a day.
+    pub(crate) fn dead_nodes(&self) -> BTreeMap<NodeName, DeadNode> {
+        let since_ms = clock::wall().0.saturating_sub(DEAD_KNOWN_MS);
         let events = lock(&self.events);
         let recent =
             (events.expiries.iter()).filter(|it| it.at_ms >= since_ms && !it.was_unhealthy);
         let mut last = BTreeMap::from_iter(recent.map(|it| (&it.node, it)));
         last.retain(|_, expiry| expiry.back_after_ms.is_none());
-        (last
-            .into_iter()
-            .map(|(node, expiry)| (node.clone(), expiry.at_ms)))
-        .collect()
+        (last.into_iter())
+            .map(|(node, expiry)| (node.clone(), DeadNode::of(expiry)))
+            .collect()
+    }
+
+    /// A new agent has found its database taking writes under the last one's tenure.
+    pub(crate) fn note_served_on(&self, shard: &GroupName, node: &NodeName) {
+        lock(&self.tracker).note_served_on(shard, node, clock::wall().0);
     }
 
     /// The wall time of a moment in cluster time, no later than `now_ms`.

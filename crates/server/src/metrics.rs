@@ -5,7 +5,8 @@ mod process;
 
 pub(crate) use process::resident_bytes;
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
@@ -41,6 +42,7 @@ macro_rules! metrics {
             pub(crate) scrub_damaged_at: ArcSwapOption<Instant>,
             /// When a connection last found the client port full, for `quorate status`.
             pub(crate) http_full_at: Arc<ArcSwapOption<Instant>>,
+            problem_codes: Mutex<BTreeSet<&'static str>>,
             $(pub(crate) $field: $kind,)*
         }
 
@@ -53,6 +55,7 @@ macro_rules! metrics {
                     refused_no_leader: refused("no_leader"),
                     scrub_damaged_at: ArcSwapOption::empty(),
                     http_full_at: Arc::default(),
+                    problem_codes: Mutex::default(),
                     $($field: {
                         $kind::describe(&recorder, $name, $help);
                         $kind::register(&recorder, &Key::from_static_name($name))
@@ -306,6 +309,10 @@ fn describe_others(recorder: &PrometheusRecorder) {
         // The library's counters are whole numbers.
         (OUTAGE_SECONDS, "Time without service in outages, by cause."),
         ("quorate_alarm", "1 while an alarm is on."),
+        (
+            "quorate_problems",
+            "Problems that `quorate status` lists, by code.",
+        ),
         ("quorate_sessions", "Live sessions."),
         ("quorate_build_info", "1, labelled with the version."),
     ] {
@@ -386,6 +393,16 @@ impl Metrics {
 
     pub(crate) fn set_alarm(&self, name: &'static str, is_on: bool) {
         labelled::<Gauge>(&self.recorder, "quorate_alarm", "alarm", name).set(u8::from(is_on));
+    }
+
+    /// A code that has had problems stays, with 0.
+    pub(crate) fn set_problems(&self, counts: &BTreeMap<&'static str, u64>) {
+        let mut codes = crate::lock(&self.problem_codes);
+        codes.extend(counts.keys());
+        for &code in &*codes {
+            let count = counts.get(code).copied().unwrap_or(0);
+            labelled::<Gauge>(&self.recorder, "quorate_problems", "code", code).set(count as f64);
+        }
     }
 
     pub(crate) fn set_sessions(&self, count: usize) {

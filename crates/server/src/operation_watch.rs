@@ -1,42 +1,16 @@
-//! What a server shows of operations without being asked: log lines, and counts for metrics and
-//! `quorate status`.
+//! What a server shows of operations without being asked: log lines, and a count.
 
 use std::sync::Arc;
 
-use quorate_coord::{Operation, Outage, State, StepPhase};
+use quorate_coord::{Operation, State, StepPhase};
 use quorate_types::OperationNumber;
 use quorate_wire::api::StepStatus;
 
 use crate::publish::Publisher;
 
-/// Operations and agents that need an operator.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct OperationHealth {
-    pub(crate) running: u32,
-    pub(crate) paused: u32,
-    pub(crate) agents_missing: u32,
-    /// Nodes whose agent is there, and whose health command fails or whose session is lost.
-    pub(crate) nodes_unhealthy: u32,
-}
-
-impl OperationHealth {
-    pub(crate) fn of(state: &State) -> Self {
-        let mut health = Self::default();
-        for (_, operation) in state.operations().iter().filter(|(_, it)| !it.is_over) {
-            match operation.paused {
-                Some(_) => health.paused += 1,
-                None => health.running += 1,
-            }
-        }
-        for (node, _) in state.agents().known() {
-            match state.nodes().outage_of(node) {
-                Some(Outage::NoAgent) => health.agents_missing += 1,
-                Some(_) => health.nodes_unhealthy += 1,
-                None => {}
-            }
-        }
-        health
-    }
+pub(crate) fn count_running(state: &State) -> usize {
+    let operations = state.operations().iter().map(|(_, operation)| operation);
+    (operations.filter(|operation| !operation.is_over && operation.paused.is_none())).count()
 }
 
 /// Logs how steps advance. It compares versions, so a phase that passes at once may be left out.

@@ -73,6 +73,8 @@ pub(crate) enum Tag {
     Login,
     /// A watch of etcd's API, which ends if the server is stuck.
     Watch,
+    /// etcd serves it to anybody, so only access control closes it, and not authentication alone.
+    OpenInEtcd,
 
     // The rows of RPCs do not list the following tags, which follow from the protos.
     /// The client may send any number of requests in one call.

@@ -75,6 +75,8 @@ pub(crate) struct Routes {
     pub(crate) replica: Arc<ReplicaHandle>,
     /// Serves etcd's RPCs without the router, which would take a tenth of a put's time.
     pub(crate) gate: Option<Gate>,
+    /// Whether only a password can admit a caller from another host.
+    pub(crate) needs_login: bool,
 }
 
 /// Serves the calls of one connection.
@@ -99,6 +101,9 @@ impl hyper::service::Service<Request<Incoming>> for Service {
             return Box::pin(std::future::ready(Ok(cross_origin::refusal())));
         }
         request.extensions_mut().insert(self.principal.clone());
+        if self.routes.needs_login && !self.connection.address.ip().to_canonical().is_loopback() {
+            request.extensions_mut().insert(access::Unchecked);
+        }
         let routes = Arc::clone(&self.routes);
         let number = |name| request.headers().get(name)?.to_str().ok()?.parse().ok();
         let origin = Origin {
@@ -383,7 +388,12 @@ async fn serve_http(socket: Socket, service: Service, hangup: Hangup) -> Result<
 
 impl Routes {
     /// All routes of the client port.
-    pub(crate) fn of_clients(probes: Router, api: &Arc<NativeApi>, etcd: &Etcd) -> Self {
+    pub(crate) fn of_clients(
+        probes: Router,
+        api: &Arc<NativeApi>,
+        etcd: &Etcd,
+        needs_login: bool,
+    ) -> Self {
         let (replica, gate) = (Arc::clone(&api.replica), Gate::new(etcd));
         let router = probes
             .merge(crate::api::routes(api))
@@ -395,6 +405,7 @@ impl Routes {
             router,
             replica,
             gate: Some(gate),
+            needs_login,
         }
     }
 }

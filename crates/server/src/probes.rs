@@ -9,13 +9,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use quorate_coord::{AlarmKind, FEATURE_LEVEL_MIN, Group};
-use quorate_types::{Cause, Phase};
+use quorate_coord::{AlarmKind, FEATURE_LEVEL_MIN};
+use quorate_types::Phase;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::context::CallContext;
 use crate::peer::Introduction;
+use crate::problems::{List, Problems};
 use crate::replica::ReplicaHandle;
 use crate::stop::Stop;
 use crate::zookeeper::ZooKeeperPort;
@@ -28,6 +29,7 @@ pub(crate) struct Probes {
     pub(crate) replica: Arc<ReplicaHandle>,
     pub(crate) introduction: Arc<Introduction>,
     pub(crate) zookeeper: Option<Arc<ZooKeeperPort>>,
+    pub(crate) problems: Arc<Problems>,
     pub(crate) stop: Stop,
 }
 
@@ -200,24 +202,35 @@ async fn version(State(probes): State<Probes>) -> Json<Version> {
     })
 }
 
-/// The groups that wait for a leader, or whose last one has died. Shards have a metric of their
-/// own. It may look at every group.
-fn leaderless_groups(state: &quorate_coord::State) -> usize {
-    let is_missed = |group: &&Group| {
-        let has_died = || (group.history.last()).is_some_and(|past| past.cause == Cause::Expired);
-        !group.phase.is_believed() && (!group.contenders.is_empty() || has_died())
-    };
-    let unled = Phase::ALL.into_iter().filter(|phase| !phase.is_believed());
-    if unled
-        .map(|phase| state.groups().count_in(phase))
-        .sum::<usize>()
-        == 0
-    {
-        return 0;
+/// Sets the gauges that count problems, so that each agrees with `quorate status`.
+fn count_problems(metrics: &crate::metrics::Metrics, list: &List) {
+    metrics.set_problems(&list.counts);
+    for (gauge, codes) in [
+        (
+            &metrics.groups_leaderless,
+            &["group_leaderless", "leader_failed"][..],
+        ),
+        (
+            &metrics.shards_leaderless,
+            &["shards_leaderless", "no_primary", "primary_unknown"],
+        ),
+        (
+            &metrics.shards_under_replicated,
+            &["shards_under_replicated"],
+        ),
+        (&metrics.shards_stuck, &["shards_stuck"]),
+        (&metrics.sets_recovered, &["set_recovered"]),
+        (
+            &metrics.divergences_open,
+            &["divergences_open", "divergences_unsaved"],
+        ),
+        (&metrics.divergences_unsaved, &["divergences_unsaved"]),
+        (&metrics.operations_paused, &["operations_paused"]),
+        (&metrics.agents_missing, &["agents_missing"]),
+        (&metrics.nodes_unhealthy, &["nodes_unhealthy"]),
+    ] {
+        gauge.set(list.count(codes) as f64);
     }
-    let shards = (state.shard_reader().iter()).filter_map(|(name, _)| state.group(name));
-    let crashed = crate::history::interruptions::left_by_a_crash(state).count();
-    crashed + state.groups().iter().filter(is_missed).count() - shards.filter(is_missed).count()
 }
 
 async fn metrics(State(probes): State<Probes>) -> Response {
@@ -226,35 +239,23 @@ async fn metrics(State(probes): State<Probes>) -> Response {
         let count = version.state.groups().count_in(phase);
         metrics.set_groups(phase.name(), count);
     }
-    let counted = Arc::clone(&version);
-    if let Ok(count) = tasks::spawn_blocking(move || leaderless_groups(&counted.state)).await {
-        metrics.groups_leaderless.set(count as f64);
+    let (problems, listed) = (Arc::clone(&probes.problems), Arc::clone(&version));
+    if let Ok(list) = tasks::spawn_blocking(move || problems.list(&listed, None)).await {
+        count_problems(metrics, &list);
     }
     metrics
         .members
         .set(probes.replica.membership.borrow().members().len() as f64);
-    let shards = version.shard_health();
-    metrics.shards_leaderless.set(shards.leaderless);
-    metrics.shards_under_replicated.set(shards.under_replicated);
     metrics
         .trace_export_failing
         .set(u8::from(probes.replica.calls.traces.is_failing()));
     (metrics.majority_lost).set(u8::from(probes.introduction.is_survivor()));
-    metrics.shards_stuck.set(shards.stuck);
-    let recovered = crate::api::warnings::recovered_sets(&version).count();
-    metrics.sets_recovered.set(recovered as u32);
-    let operations = crate::operation_watch::OperationHealth::of(&version.state);
     let overload = version.state.overload();
     let is_degraded = overload.mode() == quorate_types::ClusterMode::Degraded;
     metrics.degraded.set(u8::from(is_degraded));
     metrics.mode_pinned.set(u8::from(overload.pin.is_some()));
-    let (open, unsaved) = crate::api::divergences::count(&version.state);
-    metrics.divergences_open.set(open);
-    metrics.divergences_unsaved.set(unsaved);
-    metrics.operations_running.set(operations.running);
-    metrics.operations_paused.set(operations.paused);
-    metrics.agents_missing.set(operations.agents_missing);
-    metrics.nodes_unhealthy.set(operations.nodes_unhealthy);
+    let running = crate::operation_watch::count_running(&version.state);
+    metrics.operations_running.set(running as f64);
     metrics
         .kv_size_bytes
         .set(version.state.kv().size_bytes() as f64);

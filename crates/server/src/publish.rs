@@ -13,8 +13,8 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use quorate_coord::{Event, Group, State};
 use quorate_replica::{AppliedEntry, Feed, FeedLimits, Next, Place, Published};
 use quorate_types::{
-    Cause, ClusterTime, DirectiveSeq, GroupKey, LogIndex, Phase, Revision, SessionId, SessionKey,
-    WallTime,
+    Cause, ClusterTime, DirectiveSeq, GroupKey, GroupName, LogIndex, Phase, Revision, SessionId,
+    SessionKey, WallTime,
 };
 use quorate_wire::api::{NodeDown, SessionDown};
 use tokio::sync::{Notify, OnceCell, watch};
@@ -53,27 +53,6 @@ pub(crate) struct Version {
 pub(crate) type Clocks = (ClusterTime, WallTime);
 
 impl Version {
-    /// The health of all sets of shards together. A database that takes writes has a leader here.
-    pub(crate) fn shard_health(&self) -> quorate_coord::ShardHealth {
-        let mut sum = quorate_coord::ShardHealth::default();
-        for (_, health) in self
-            .state
-            .shard_reader()
-            .shard_health(self.cluster_time_now())
-        {
-            sum.leaderless += health.leaderless;
-            sum.under_replicated += health.under_replicated;
-            sum.stuck += health.stuck;
-        }
-        if sum.leaderless > 0 {
-            let shards = self.state.shard_reader().iter();
-            let groups = shards.filter_map(|(name, _)| self.state.group(name));
-            let serving = groups.filter(|group| serves_without_agent(&self.state, group));
-            sum.leaderless = sum.leaderless.saturating_sub(serving.count() as _);
-        }
-        sum
-    }
-
     /// Estimates the current cluster time, not that of the last command, to show people how long
     /// ago something was.
     pub(crate) fn cluster_time_now(&self) -> ClusterTime {
@@ -103,6 +82,8 @@ pub(crate) struct Batch {
     changes_rights: bool,
     /// The deleted groups, from before this batch.
     deleted: HashMap<GroupKey, Source>,
+    /// Their contenders.
+    dismissed: Vec<(SessionKey, GroupName)>,
     sessions: OnceLock<BySession>,
     deltas: OnceCell<Vec<Delta>>,
 }
@@ -116,6 +97,8 @@ struct Told {
     directives: Vec<(usize, usize)>,
     /// Whether the session ended.
     ended: bool,
+    /// The deleted groups in which it contended.
+    deleted: Vec<GroupName>,
 }
 
 /// Data replaced by a large change. Dropping it may take long.
@@ -315,9 +298,16 @@ impl Batch {
         applied.retain(|entry| entry.events.iter().any(is_news));
         applied.shrink_to_fit();
         let changes_rights = before.auth().revision() != after.auth().revision();
-        (changes_rights || !applied.is_empty()).then(|| Self {
+        let deleted = deltas::before_deletion(&applied, before);
+        let groups = deleted.keys().filter_map(|key| before.group(&key.name));
+        let dismissed = groups.flat_map(|group| {
+            let sessions = group.contenders.keys().filter_map(|id| before.session(*id));
+            sessions.map(|session| (session.key, group.key.name.clone()))
+        });
+        (changes_rights || !applied.is_empty()).then_some(Self {
             events: applied.iter().map(|entry| entry.events.len()).sum(),
-            deleted: deltas::before_deletion(&applied, before),
+            dismissed: dismissed.collect(),
+            deleted,
             applied,
             changes_rights,
             sessions: OnceLock::new(),
@@ -352,7 +342,7 @@ impl Batch {
 
     fn sessions(&self) -> &BySession {
         self.sessions
-            .get_or_init(|| self.visit(|| by_session(&self.applied)))
+            .get_or_init(|| self.visit(|| by_session(&self.applied, &self.dismissed)))
     }
 
     fn told(&self, session: SessionKey) -> Option<&Told> {
@@ -379,14 +369,22 @@ impl Batch {
         }
     }
 
+    /// The groups of a session that this batch deletes.
+    pub(crate) fn deleted_groups(&self, session: SessionKey) -> &[GroupName] {
+        self.told(session).map_or(&[], |told| &told.deleted)
+    }
+
     /// Whether a session ended in this batch.
     pub(crate) fn ended(&self, session: SessionKey) -> bool {
         self.told(session).is_some_and(|told| told.ended)
     }
 }
 
-fn by_session(applied: &[AppliedEntry]) -> BySession {
+fn by_session(applied: &[AppliedEntry], dismissed: &[(SessionKey, GroupName)]) -> BySession {
     let mut sessions = BySession::default();
+    for (session, group) in dismissed {
+        (sessions.entry(*session).or_default().deleted).push(group.clone());
+    }
     for (at, entry) in applied.iter().enumerate() {
         for (position, event) in entry.events.iter().enumerate() {
             match event {

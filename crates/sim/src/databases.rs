@@ -8,6 +8,7 @@ mod access;
 mod agent;
 mod faults;
 mod merges;
+mod outsiders;
 mod redis;
 mod restarts;
 mod servers;
@@ -36,7 +37,7 @@ const FAULTY_MS: std::ops::Range<u64> = 3_000..25_000;
 const CALM_MS: u64 = 90_000;
 
 /// What must have happened in a range of seeds, or its checks have shown nothing.
-pub const EXPECTED: [&str; 28] = [
+pub const EXPECTED: [&str; 29] = [
     LEADER_CHANGES,
     "new leading servers during a failover or switch",
     "tails saved",
@@ -65,6 +66,7 @@ pub const EXPECTED: [&str; 28] = [
     "synced primaries that crash",
     "synced primaries that lead again",
     "sessions closed by a restarted agent",
+    "strangers at a host's address",
 ];
 
 /// Which faults a world has, and so what it must keep.
@@ -150,6 +152,7 @@ struct World {
     /// The last primary, until it loses data or another is elected.
     intact_primary: Option<usize>,
     merges: merges::Merges,
+    outsiders: outsiders::Outsiders,
     last_id: u64,
     counts: Counts,
     traces: bool,
@@ -196,6 +199,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
         checked: 0,
         intact_primary: None,
         merges: merges::Merges::default(),
+        outsiders: outsiders::Outsiders::default(),
         last_id: 0,
         counts: Counts::new(),
         traces,
@@ -207,6 +211,7 @@ pub fn run(seed: u64, traces: bool) -> (Counts, Option<Violation>) {
 
 impl World {
     fn play(&mut self) -> Verdict {
+        self.bring_data();
         self.found_set()?;
         while self.now_ms < FAULTY_MS.end + CALM_MS {
             self.tick()?;
@@ -249,10 +254,12 @@ impl World {
             let was_parked = self.hosts[at].redis.mode == Mode::Parked;
             self.tick_agent(at);
             if let (true, Mode::Replica { of, .. }) = (was_parked, self.hosts[at].redis.mode) {
+                self.check_outside_data(at, of)?;
                 self.check_saved(at, of)?;
             }
             self.check_primaries()?;
         }
+        self.check_outsiders()?;
         self.write()?;
         self.tick_merges();
         Ok(())

@@ -227,6 +227,13 @@ impl RecordFolder {
         read_or_empty(&self.path_of(first, "items")).starts_with(&encode(items))
     }
 
+    /// The size of a file and its names.
+    #[must_use]
+    pub fn size_bytes(&self, first: u64) -> u64 {
+        let stamps = self.stamps(first).into_iter().filter_map(|stamp| stamp.0);
+        stamps.map(|(_, bytes, ..)| bytes).sum()
+    }
+
     /// The stamps of a file and of its names.
     #[must_use]
     pub fn stamps(&self, first: u64) -> [FileStamp; 2] {

@@ -96,6 +96,8 @@ pub enum NodeHealth {
 }
 
 impl NodeHealth {
+    /// How the report of a spare begins: a healthy database that its set does not need.
+    pub const DATABASE_SPARE: &str = "the servers have given it no replica";
     /// The failure of a managed database that has been silent for a TTL.
     pub const DATABASE_SILENT: &str = "the database does not answer";
     /// How other failures begin if the database may still run, so that its agent waits for a TTL.

@@ -64,8 +64,8 @@ macro_rules! native_calls {
             /// Returns this server's status.
             Status [Role(View), Other, OnWitness, Diagnosis]
             fn status() -> ServerStatus;
-            /// Returns this server's problems that need an operator.
-            ListWarnings [Role(View), Read, Diagnosis]
+            /// Returns the problems that need a person: this server's, and the cluster's.
+            ListWarnings [Role(View), Read, OnWitness, Diagnosis]
             fn list_warnings() -> Warnings;
             /// What this server has seen of failovers, pauses and growth.
             GetHistory [Role(View), Read]

@@ -323,5 +323,5 @@ impl Connection {
 
 /// Apply checks the same for each command. This also covers reads and events.
 fn check_role(state: &State, user: &Principal) -> Result<(), Rejection> {
-    (state.roles()).allow(user, Action::Contend, Some(TREE_SCOPE))
+    (state.roles()).admit(user, Action::Contend, Some(TREE_SCOPE))
 }

@@ -55,7 +55,8 @@ fn outage(session: SessionKey, input: &mut Input<'_>) -> Outage {
 }
 
 pub(super) fn command(session: SessionKey, input: &mut Input<'_>) -> Command {
-    Command::Audit(match input.below(8) {
+    Command::Audit(match input.below(9) {
+        8 => AuditCommand::Expire(quorate_types::WallTime(input.below(5_000))),
         7 => AuditCommand::QuorumRegained {
             after_ms: input.below(5_000),
         },

@@ -1193,7 +1193,10 @@ type KeptAlive struct {
 	Seq   uint64 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	TtlMs uint64 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// The newest directive of the session at the time of the answer.
-	DirectiveSeq  uint64 `protobuf:"varint,3,opt,name=directive_seq,json=directiveSeq,proto3" json:"directive_seq,omitempty"`
+	DirectiveSeq uint64 `protobuf:"varint,3,opt,name=directive_seq,json=directiveSeq,proto3" json:"directive_seq,omitempty"`
+	// Groups in which the session contended, and that were deleted since the last answer. This is a
+	// hint, which a broken stream loses: a standby has no tenure whose end would tell it.
+	DeletedGroups []string `protobuf:"bytes,4,rep,name=deleted_groups,json=deletedGroups,proto3" json:"deleted_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1247,6 +1250,13 @@ func (x *KeptAlive) GetDirectiveSeq() uint64 {
 		return x.DirectiveSeq
 	}
 	return 0
+}
+
+func (x *KeptAlive) GetDeletedGroups() []string {
+	if x != nil {
+		return x.DeletedGroups
+	}
+	return nil
 }
 
 // The session has ended, or is about to. All its tenures are lost for good, and the stream ends.
@@ -1723,11 +1733,12 @@ const file_quorate_v1_node_proto_rawDesc = "" +
 	"\x04node\x18\a \x01(\tH\x01R\x04node\x88\x01\x01B\f\n" +
 	"\n" +
 	"_drift_ppmB\a\n" +
-	"\x05_node\"Y\n" +
+	"\x05_node\"\x80\x01\n" +
 	"\tKeptAlive\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x12#\n" +
-	"\rdirective_seq\x18\x03 \x01(\x04R\fdirectiveSeq\"\r\n" +
+	"\rdirective_seq\x18\x03 \x01(\x04R\fdirectiveSeq\x12%\n" +
+	"\x0edeleted_groups\x18\x04 \x03(\tR\rdeletedGroups\"\r\n" +
 	"\vSessionGone\"\x9b\x01\n" +
 	"\bStanding\x12#\n" +
 	"\rdirective_seq\x18\x01 \x01(\x04R\fdirectiveSeq\x124\n" +

@@ -1618,7 +1618,13 @@ type Warning struct {
 	// For programs, such as `planner_fails`. Later releases add codes.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	// For people: what is wrong, and the way out.
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// What it is about, such as `set cache` or `node a`. Empty for the server that answers.
+	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// For people: who should act.
+	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The way out, with which `message` ends. Empty if there is none.
+	Remedy        string `protobuf:"bytes,5,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1663,6 +1669,27 @@ func (x *Warning) GetCode() string {
 func (x *Warning) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Warning) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Warning) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Warning) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
 	}
 	return ""
 }
@@ -1942,9 +1969,12 @@ func (x *GetHistoryReply) GetJson() string {
 }
 
 type ReportLagRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Shard         string                 `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Replicas      []*ReplicaLag          `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard string                 `protobuf:"bytes,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	// The reporter's own comes first.
+	Replicas []*ReplicaLag `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// Whether the reporter's database still takes writes under the tenure of an earlier agent.
+	HasServedOn   bool `protobuf:"varint,3,opt,name=has_served_on,json=hasServedOn,proto3" json:"has_served_on,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1993,13 +2023,24 @@ func (x *ReportLagRequest) GetReplicas() []*ReplicaLag {
 	return nil
 }
 
+func (x *ReportLagRequest) GetHasServedOn() bool {
+	if x != nil {
+		return x.HasServedOn
+	}
+	return false
+}
+
 type ReplicaLag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// `primary`, `replica`, `syncing`, `parked`, `down` or `unknown`.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// How far its offset is behind the primary's.
-	Lag           *uint64 `protobuf:"varint,3,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	Lag *uint64 `protobuf:"varint,3,opt,name=lag,proto3,oneof" json:"lag,omitempty"`
+	// Where clients reach it.
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// For people: what only its agent sees, each with the way out.
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2053,6 +2094,20 @@ func (x *ReplicaLag) GetLag() uint64 {
 		return *x.Lag
 	}
 	return 0
+}
+
+func (x *ReplicaLag) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ReplicaLag) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type QuorumShape_Flexible struct {
@@ -2498,10 +2553,13 @@ const file_quorate_v1_status_proto_rawDesc = "" +
 	"\x13TransferLeaderReply\"\x15\n" +
 	"\x13ListWarningsRequest\"D\n" +
 	"\x11ListWarningsReply\x12/\n" +
-	"\bwarnings\x18\x01 \x03(\v2\x13.quorate.v1.WarningR\bwarnings\"7\n" +
+	"\bwarnings\x18\x01 \x03(\v2\x13.quorate.v1.WarningR\bwarnings\"\x7f\n" +
 	"\aWarning\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x11\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x16\n" +
+	"\x06remedy\x18\x05 \x01(\tR\x06remedy\"\x11\n" +
 	"\x0fContractRequest\"\x8b\x01\n" +
 	"\rContractReply\x12\x1f\n" +
 	"\vversion_min\x18\x01 \x01(\rR\n" +
@@ -2520,15 +2578,18 @@ const file_quorate_v1_status_proto_rawDesc = "" +
 	"\x11GetHistoryRequest\x12\x19\n" +
 	"\bsince_ms\x18\x01 \x01(\x04R\asinceMs\"%\n" +
 	"\x0fGetHistoryReply\x12\x12\n" +
-	"\x04json\x18\x01 \x01(\tR\x04json\"\\\n" +
+	"\x04json\x18\x01 \x01(\tR\x04json\"\x80\x01\n" +
 	"\x10ReportLagRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\tR\x05shard\x122\n" +
-	"\breplicas\x18\x02 \x03(\v2\x16.quorate.v1.ReplicaLagR\breplicas\"S\n" +
+	"\breplicas\x18\x02 \x03(\v2\x16.quorate.v1.ReplicaLagR\breplicas\x12\"\n" +
+	"\rhas_served_on\x18\x03 \x01(\bR\vhasServedOn\"\x89\x01\n" +
 	"\n" +
 	"ReplicaLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x15\n" +
-	"\x03lag\x18\x03 \x01(\x04H\x00R\x03lag\x88\x01\x01B\x06\n" +
+	"\x03lag\x18\x03 \x01(\x04H\x00R\x03lag\x88\x01\x01\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarningsB\x06\n" +
 	"\x04_lag*f\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x11\n" +

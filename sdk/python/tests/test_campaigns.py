@@ -207,24 +207,30 @@ def test_a_revoked_session_is_replaced_but_contends_only_after_the_run(
         assert worker.next_run().token > first.token
 
 
-def test_a_deleted_group_is_created_again(servers: Servers, node: Node, group: str) -> None:
+def test_a_deleted_group_stays_deleted(
+    servers: Servers, node: Node, group: str, caplog: pytest.LogCaptureFixture
+) -> None:
     worker = Worker(node.campaign(group))
     first = worker.next_run()
     servers.attempt("--timeout", "1s", "group", "delete", group)
+    until(lambda: "was deleted" in caplog.text)
+    # This fails if the node has created it.
+    servers.run("group", "create", group)
     assert worker.next_run().token > first.token
 
 
 def test_a_standby_notices_a_deletion(
     servers: Servers, node: Node, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_scheduler, "_CONTEND_AGAIN_AFTER", 0.2)
+    monkeypatch.setattr(_scheduler, "_CONTEND_AGAIN_AFTER", 3600.0)
     Worker(node.campaign(f"{group}-first")).next_run()
     servers.run("node", "cordon", node.name)
     servers.run("group", "create", group)
     Worker(node.campaign(group))
     until(lambda: contenders(servers, group))
     servers.run("group", "delete", group)
-    until(lambda: servers.attempt("group", "show", group).returncode == 0)
+    servers.run("group", "create", group)
+    until(lambda: contenders(servers, group))
 
 
 @pytest.mark.parametrize("has_readiness", [True, False])

@@ -11,6 +11,7 @@ use quorate_client::GroupName;
 use quorate_times::parse_duration;
 use serde::Deserialize;
 
+use super::{Durability, Protection};
 use crate::config::{Config, ConfigError, Recipe};
 use crate::resp::{Login, TlsFiles, split_address};
 
@@ -48,6 +49,11 @@ pub(crate) struct RedisConfig {
     pub(crate) merge_check: Option<PathBuf>,
     /// The name that `CONFIG` has there. Empty if it has none.
     config_command: Option<String>,
+    fence: Option<bool>,
+    #[serde(default)]
+    durability: Durability,
+    /// False for a Redis with a network of its own, as in another container.
+    same_host: Option<bool>,
     #[serde(skip)]
     reloaded: Reloaded,
 }
@@ -154,17 +160,6 @@ impl DatabaseConfig {
         }
     }
 
-    /// What is valid, but probably a mistake.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let Some(path) = &self.merge_rules else {
-            return Vec::new();
-        };
-        let rules = quorate_client::divergence::read_rules(path);
-        let warnings = rules.iter().flat_map(|rules| rules.warnings());
-        let shown = warnings.map(|warning| format!("`{}`: {warning}", path.display()));
-        shown.collect()
-    }
-
     /// The default grows with the disk, since a snapshot that does not fit keeps its copy parked.
     pub(crate) fn tail_limit_bytes(&self, directory: &Path) -> u64 {
         let disk = (directory.ancestors()).find_map(|path| rustix::fs::statvfs(path).ok());
@@ -234,6 +229,17 @@ impl RedisConfig {
             password: self.password.clone(),
             tls: self.tls.clone(),
         })
+    }
+
+    pub(crate) fn wanted(&self) -> Protection {
+        Protection {
+            has_fence: self.fence.unwrap_or(true),
+            durability: self.durability,
+        }
+    }
+
+    pub(crate) fn is_same_host(&self) -> bool {
+        self.same_host.unwrap_or(true)
     }
 
     /// `None` if the server has no such command.

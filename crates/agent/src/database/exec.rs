@@ -170,6 +170,7 @@ impl Exec {
         }
         Ok(Observation {
             run,
+            site: quorate_failover::Site::default(),
             address: self.config.address.clone(),
             role: self.role.clone(),
             log: Log::Position(position),
@@ -184,6 +185,7 @@ impl Exec {
             resync: None,
             has_files: true,
             refusal: None,
+            weakness: None,
             is_tail_saved: false,
         })
     }

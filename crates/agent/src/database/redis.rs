@@ -4,6 +4,7 @@ pub(super) mod checkup;
 mod commands;
 mod info;
 pub(super) mod merge;
+pub(super) mod needs;
 pub(super) mod process;
 mod selection;
 mod stream;
@@ -11,12 +12,14 @@ pub(super) mod tail;
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_client::{NodeHealth, Time, boot_time};
-use quorate_failover::{LinkState, Links, Observation, Order, Outage, Role};
+use quorate_failover::{LinkState, Links, Observation, Order, Outage, Role, Site};
 
 use self::info::Info;
+use self::needs::{Durability, Protection};
 use self::process::{exited, is_running};
 use super::config::RedisConfig;
 use crate::resp::{Cause, Connection, Frame, join_address, split_address, text_of};
@@ -27,7 +30,9 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a handover. It ends by itself if the agent dies.
 const PAUSE: Duration = Duration::from_secs(4);
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(1);
-const SETTINGS: [&str; 6] = [
+const SETTINGS: [&str; 8] = [
+    "appendfsync",
+    "dir",
     "save",
     "replica-announce-ip",
     "replica-announce-port",
@@ -72,6 +77,9 @@ struct Server {
     connection: Connection,
     run: String,
     pid: Option<u32>,
+    is_elsewhere: bool,
+    /// What its owner asks for.
+    wanted: Protection,
     version: Vec<u32>,
     /// A time that the module's clock had reached by a reading of ours. `None` without the module.
     clocks: Option<(i64, Time)>,
@@ -101,6 +109,33 @@ async fn check_rights(connection: &mut Connection) -> io::Result<()> {
     errors.find(is_denial).map_or(Ok(()), Err)
 }
 
+/// Whether a server runs on this host. Behind a NAT, it also answers at the host's own address.
+async fn is_on_this_host(ends: [Option<IpAddr>; 2], info: &Info, config: &RedisConfig) -> bool {
+    let [Some(dialled), Some(source)] = ends else {
+        return false;
+    };
+    if dialled == source || dialled.is_loopback() {
+        return true;
+    }
+    let mut login = config.login();
+    // The certificate names the address in the file, and `run_id` shows who has answered.
+    login
+        .tls
+        .iter_mut()
+        .for_each(|tls| tls.skip_name_check = true);
+    let (_, port) = split_address(&config.address).expect("the file was checked");
+    for port in [info.text("tcp_port").to_owned(), port.to_string()] {
+        let own_address = join_address(&source.to_string(), port);
+        if let Ok(mut own) = Connection::open(&own_address, &login).await
+            && let Ok(reply) = own.call(&["INFO", "server"]).await
+            && Info(text_of(&reply)).text("run_id") == info.text("run_id")
+        {
+            return true;
+        }
+    }
+    false
+}
+
 fn explain_config(error: io::Error) -> io::Error {
     match Cause::of(&error) {
         Cause::UnknownCommand => io::Error::other(
@@ -128,6 +163,9 @@ impl Server {
         }
         check_rights(&mut connection).await?;
         let mut server = Self {
+            is_elsewhere: config.is_same_host()
+                && !is_on_this_host([connection.dialled, connection.source], &info, config).await,
+            wanted: config.wanted(),
             connection,
             run: info.text("run_id").into(),
             pid: info
@@ -139,8 +177,10 @@ impl Server {
             clocks: None,
             refusal: None,
             config_command: config.config_command().map(String::from),
-            // Redis' default, for a server whose settings cannot be read.
-            settings: [("replica-priority".into(), "100".into())].into(),
+            // Redis' defaults, for a server whose settings cannot be read.
+            settings: [("replica-priority", "100"), ("appendfsync", "everysec")]
+                .map(|(name, value)| (name.into(), value.into()))
+                .into(),
             settings_at: Time::ZERO,
             vouched: None,
         };
@@ -230,6 +270,21 @@ impl Server {
         value.filter(|it| !matches!(*it, "" | "0"))
     }
 
+    fn weakness(&self, info: &Info) -> Option<String> {
+        let appendfsync = self.setting("appendfsync").unwrap_or_default();
+        let found = Protection {
+            has_fence: self.clocks.is_some(),
+            // A replica switches its file off during a full sync.
+            durability: match info.text("master_sync_in_progress") {
+                "1" => self.wanted.durability,
+                _ => Durability::of(info.text("aof_enabled"), appendfsync),
+            },
+        };
+        let elsewhere = "it is not on its agent's host, so it gets no orders once it restarts; \
+                         set `redis.same_host = false`";
+        (self.is_elsewhere.then(|| elsewhere.into())).or_else(|| found.lack(self.wanted))
+    }
+
     async fn observe(
         &mut self,
         address: &str,
@@ -272,6 +327,11 @@ impl Server {
         };
         Ok(Observation {
             run: self.run.clone(),
+            site: Site {
+                is_elsewhere: self.is_elsewhere,
+                directory: self.setting("dir").map(String::from),
+            },
+            weakness: self.weakness(&info),
             address: join_address(host, port),
             role,
             resync: info.resync(&log),

@@ -130,7 +130,7 @@ impl Client<'_> {
                 if what.eq_ignore_ascii_case("failover") && !self.may_order(set) =>
             {
                 Err(Reply::error(
-                    "NOPERM log in with the `redis.user` and `redis.password` of this set first",
+                    "NOPERM log in with the `redis.user` and `redis.password` of this set first, or set `sentinel.password`",
                 ))
             }
             (name, arguments) => queries::answer(self.port, name, arguments).await,
@@ -164,17 +164,19 @@ impl Client<'_> {
     }
 
     /// Whether this client may order a failover. On a port without a password, it must have
-    /// logged in with the credentials of the set's Redis.
+    /// logged in with the credentials of the set's Redis. Another database's cannot be checked.
     fn may_order(&self, set: &str) -> bool {
-        let redis = self.port.settings.get(set).and_then(|it| it.redis.as_ref());
-        let login = redis.map(RedisConfig::login);
+        let Some(database) = self.port.settings.get(set) else {
+            return true;
+        };
+        let login = database.redis.as_ref().map(RedisConfig::login);
         let is_open = |login: &Login| login.password.is_none();
         let knows = |login: &Login| {
             self.credentials
                 .as_ref()
                 .is_some_and(|it| it.satisfy(login))
         };
-        self.port.config.password.is_some() || login.is_none_or(|it| is_open(&it) || knows(&it))
+        self.port.config.password.is_some() || login.is_some_and(|it| is_open(&it) || knows(&it))
     }
 
     fn hello(&mut self, arguments: &[&str]) -> Result<Reply, Reply> {

@@ -27,11 +27,11 @@ fn set_gauges(database: &Handle) {
     for (name, help, value) in [
         ("up", "1 while the database answers", own.role.is_some()),
         ("healthy", "1 while it is a member, and in sync", own.problem.is_none()),
-        ("spare", "1 while it answers, but its set does not need it",
-            own.problem.as_deref() == Some(Status::NO_REPLICA)),
+        ("spare", "1 while it answers, but its set does not need it", own.is_spare()),
         ("primary", "1 while it is the primary", serving.is_some()),
         ("primary_known", "1 while this agent can name a primary", published.primary().is_some()),
         ("fenced", "1 if it stops writes without its agent", own.has_fence),
+        ("weak", "1 while it lacks what its owner asks for the guarantee", own.weakness.is_some()),
         ("on_promises", "1 while only promises keep it writable",
             serving.is_some_and(|serving| serving.is_on_promises)),
         ("outlasts_agents", "1 while it is a primary that would go on without any agent",

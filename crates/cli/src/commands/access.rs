@@ -24,7 +24,7 @@ pub(crate) const ROLES: &str = "\
 Roles, for groups whose names start with PREFIX, or for the whole cluster:
   viewer    reads
   node      opens sessions and contends
-  operator  changes groups, moves leaderships; without PREFIX also drains nodes
+  operator  changes groups, moves leaderships, drains nodes, runs operations
   approver  approves changes that others ask for
   admin     does everything, also with servers, users and keys; takes no PREFIX
 

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use quorate_client::api::AccessChange;
 use quorate_record::{Subject, verifier};
+use quorate_server::RECORD_KEPT_WHILE_ROOM;
 use quorate_times::{TimeError, parse_timestamp};
 use quorate_types::WallTime;
 
@@ -44,7 +45,7 @@ enum Verb {
     Status,
     /// Set for how long the audit log is kept. Older items are deleted.
     Keep {
-        /// How long, such as `90d`, or `forever`.
+        /// How long, such as `90d`; `forever`; or `default`, which keeps the newest 1 GiB.
         #[arg(value_name = "TIME", value_parser = keeping)]
         kept: Keeping,
         #[command(flatten)]
@@ -151,6 +152,7 @@ impl fmt::Display for Keeping {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             None => f.write_str("forever"),
+            Some(RECORD_KEPT_WHILE_ROOM) => f.write_str("up to 1 GiB"),
             Some(ms) => write!(f, "for {}", shown(Duration::from_millis(ms))),
         }
     }
@@ -159,6 +161,9 @@ impl fmt::Display for Keeping {
 fn keeping(text: &str) -> Result<Keeping, String> {
     if text == "forever" {
         return Ok(Keeping(None));
+    }
+    if text == "default" {
+        return Ok(Keeping(Some(RECORD_KEPT_WHILE_ROOM)));
     }
     let time = duration(text).map_err(|error| format!("{error}, or `forever`"))?;
     Ok(Keeping(u64::try_from(time.as_millis()).ok()))
@@ -283,7 +288,7 @@ async fn keep(context: &Context, kept: Keeping, careful: Careful) -> anyhow::Res
             "keep the audit log {kept} instead of {}",
             Keeping(page.kept_ms)
         );
-        let Some(kept_ms) = kept.0 else {
+        let Some(kept_ms) = kept.0.filter(|ms| *ms != RECORD_KEPT_WHILE_ROOM) else {
             return Ok(change);
         };
         let items = page.size.saturating_sub(page.complete_from);

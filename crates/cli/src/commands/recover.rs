@@ -156,9 +156,10 @@ impl RecoverArgs {
         sentence.extend(found.dropped.as_ref().map(describe));
         sentence.push_str(&match &self.out {
             Some(out) => format!(
-                "\nsaved `{}`; now run on each server of the new cluster: quorate snapshot restore {} --name NAME --initial-cluster ... --data-dir EMPTY-DIRECTORY",
+                "\nsaved `{}`; now run on each server of the new cluster: quorate snapshot restore {} --epoch {} --name NAME --initial-cluster ... --data-dir EMPTY-DIRECTORY",
                 out.display(),
-                out.display()
+                out.display(),
+                rescued.epoch.next()
             ),
             None => "\nnothing was saved: compare the survivors, and use --out on the one with the highest term, then entry".to_owned(),
         });

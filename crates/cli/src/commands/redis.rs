@@ -1,6 +1,7 @@
 //! `quorate redis`: daily work on a replicated database. It is a set with one shard, whose nodes
 //! are agents (docs/guides/redis.md).
 
+mod checks;
 mod fence;
 mod import;
 mod init;
@@ -10,6 +11,7 @@ mod ports;
 mod recovery;
 mod run;
 mod status;
+mod waivers;
 mod winner;
 
 use std::time::{Duration, Instant};
@@ -105,7 +107,7 @@ struct SwitchArgs {
 struct CreateArgs {
     #[command(flatten)]
     set: SetArgs,
-    /// The node whose data the set begins with. All others copy it.
+    /// The node whose data the set begins with. The others save theirs, and copy it.
     #[arg(long, value_name = "NODE")]
     primary: String,
     /// How many instances the set has, including the primary.
@@ -239,7 +241,7 @@ impl RedisArgs {
 
     pub(crate) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         match &self.command {
-            Command::Init(args) => args.run(context),
+            Command::Init(args) => args.run(context).await,
             Command::Run(args) => args.run(context).await,
             Command::Fence(args) => args.run(context),
             Command::Create(args) => create(context, args).await,
@@ -280,8 +282,18 @@ async fn create(context: &Context, args: &CreateArgs) -> anyhow::Result<u8> {
             .with_hint(format!("give --replicas {count}, or stop the others"))
             .into());
     }
+    checks::check_strength(&agents)?;
+    if let Some(other) = checks::overlooked_data(&agents, &primary)
+        && !args.set.careful.yes
+    {
+        let message = format!("{primary} is empty, but {other} has data");
+        let hint = format!(
+            "give --primary {other}; or --yes to begin empty, with that data saved as a snapshot"
+        );
+        return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
+    }
     let what = format!(
-        "create `{}` with the data of {primary}, which replaces that of all others",
+        "create `{}` with the data of {primary}; the others save theirs, and copy it",
         set.name
     );
     if !context

@@ -61,8 +61,9 @@ enum Verb {
 struct RestoreArgs {
     /// The snapshot.
     file: PathBuf,
-    /// Epoch of the new cluster. By default one above the highest that is found: in the snapshot,
-    /// at running servers, in former data directories, and in the record of earlier restores.
+    /// Epoch of the new cluster. By default one above the highest that is found: at running
+    /// servers, in former data directories, and in the record of earlier restores. Required if none
+    /// of these is there.
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does
@@ -333,7 +334,7 @@ impl RestoreArgs {
             saved: &summary,
             config: &config,
         };
-        let (epoch, remark) = search.choose(context, self.epoch.map(ClusterEpoch)).await;
+        let (epoch, remark) = search.choose(context, self.epoch.map(ClusterEpoch)).await?;
         let action = async { self.action(&summary, &config.data_dir, epoch) };
         if !context.proceeds(self.careful.unasked(), action).await? {
             remark.into_iter().for_each(output::note);

@@ -57,6 +57,22 @@ struct Asked {
     lacks_warnings: bool,
 }
 
+impl Asked {
+    fn own_warnings(&self) -> impl Iterator<Item = &Warning> {
+        (self.warnings.iter()).filter(|warning| warning.subject.is_empty())
+    }
+}
+
+/// Every server with the state lists them, so they are taken from the one that knows best.
+fn cluster_warnings(servers: &[Asked]) -> impl Iterator<Item = &Warning> {
+    let rank = |server: &&Asked| {
+        let status = server.status.as_ref().filter(|it| role(it) != "witness");
+        status.filter(|_| !server.lacks_warnings).map(reliability)
+    };
+    let warnings = servers.iter().max_by_key(rank).into_iter();
+    (warnings.flat_map(|server| &server.warnings)).filter(|warning| !warning.subject.is_empty())
+}
+
 /// The servers that have answered.
 fn statuses(servers: &[Asked]) -> impl Iterator<Item = &ServerStatus> {
     servers.iter().filter_map(|server| server.status.as_ref())
@@ -285,18 +301,21 @@ async fn ask(context: &Context, endpoint: String) -> anyhow::Result<Asked> {
         ..Asked::default()
     };
     match answer {
-        // A witness refuses the other calls, and the client would repeat them until its timeout.
-        Ok(status) if (status.members.iter()).any(|of| of.id == status.id && of.witness) => {
-            asked.status = Some(status);
-            asked.cluster_identity = client.identity();
-        }
         Ok(status) => {
+            // A witness refuses that call, and the client would repeat it until its timeout.
+            let is_witness = (status.members.iter()).any(|of| of.id == status.id && of.witness);
+            let tree = async {
+                match is_witness {
+                    true => None,
+                    false => client.tree_status().await.ok(),
+                }
+            };
             let (warnings, tree) = tokio::join!(
                 tokio::time::timeout(timeout, client.warnings()),
-                tokio::time::timeout(timeout, client.tree_status()),
+                tokio::time::timeout(timeout, tree),
             );
-            asked.zookeeper = (tree.ok().and_then(Result::ok)).filter(|tree| tree.listen.is_some());
-            asked.lacks_warnings = warnings.is_err();
+            asked.zookeeper = tree.ok().flatten().filter(|tree| tree.listen.is_some());
+            asked.lacks_warnings = warnings.is_err() && !is_witness;
             asked.warnings = warnings.ok().and_then(Result::ok).unwrap_or_default();
             asked.status = Some(status);
             asked.cluster_identity = client.identity();
@@ -333,7 +352,7 @@ pub(super) fn kept_by_witnesses(status: &ServerStatus) -> Option<String> {
 fn warning_lines(server: &Asked) -> impl Iterator<Item = String> {
     server.status.iter().flat_map(|status| {
         let line = |it: &Warning| format!("server {} ({}): {}", status.id, status.name, it.message);
-        server.warnings.iter().map(line)
+        server.own_warnings().map(line)
     })
 }
 
@@ -360,8 +379,11 @@ fn zookeeper_line(servers: &[Asked]) -> Option<String> {
 
 /// The most reliable view of the cluster: the leader's, else that of the most advanced server.
 fn best(servers: &[Asked]) -> Option<&ServerStatus> {
-    statuses(servers)
-        .max_by_key(|status| (status.role == Role::Leader, status.term, status.applied))
+    statuses(servers).max_by_key(|status| reliability(status))
+}
+
+fn reliability(status: &ServerStatus) -> impl Ord + use<> {
+    (status.role == Role::Leader, status.term, status.applied)
 }
 
 fn print(servers: &[Asked]) -> anyhow::Result<()> {
@@ -448,11 +470,8 @@ fn print(servers: &[Asked]) -> anyhow::Result<()> {
     if let Some(kept) = kept_by_witnesses(best) {
         output::paragraph(kept)?;
     }
-    for member in best.members.iter().filter(|member| member.drained) {
-        output::paragraph(format!(
-            "server {} ({}) is drained: it leads only where nobody else can, until `quorate member undrain {}`",
-            member.id, member.name, member.id
-        ))?;
+    for warning in cluster_warnings(servers) {
+        output::paragraph(format!("{} (for {})", warning.message, warning.owner))?;
     }
     print_timing(best)?;
     if best.leader.is_none() {

@@ -148,9 +148,11 @@ fn a_recovered_cluster_begins_with_the_checkpoint_of_the_saved_log() {
         let flags = restored.server_command(server);
         let flags = flags.get_args().skip_while(|it| *it != "--name");
         assert!(
-            run(quorate().args(["snapshot", "restore", &state]).args(flags))
-                .err
-                .contains("audit log are not restored")
+            run(quorate()
+                .args(["snapshot", "restore", "--epoch=1", &state])
+                .args(flags))
+            .err
+            .contains("audit log are not restored")
         );
         restored.start_server(server);
     }

@@ -233,7 +233,7 @@ fn dry_runs_of_recover_and_restore_write_nothing() {
     let peer = crate::support::free_ports(1)[0];
     let flags = format!("--endpoints {endpoint} --dry-run");
     let restore = format!(
-        "snapshot restore saved {flags} --name s1 --initial-cluster s1=127.0.0.1:{peer}/{address}"
+        "snapshot restore saved --epoch 1 {flags} --name s1 --initial-cluster s1=127.0.0.1:{peer}/{address}"
     );
     let names = || std::fs::read_dir(&directory).unwrap().count();
     let before = names();

@@ -140,7 +140,7 @@ async fn node_does_not_contend_while_its_work_outlives_a_tenure() {
 }
 
 #[tokio::test]
-async fn deleted_group_is_created_again() {
+async fn deleted_group_stays_deleted_and_is_led_once_it_is_back() {
     let cluster = Cluster::single();
     let client = cluster.client();
     let mut a = Campaign::start(&client, "a");
@@ -148,6 +148,9 @@ async fn deleted_group_is_created_again() {
     client.delete_group(&group(), None).await.unwrap();
     soon(first.stopping()).await;
     drop(hold);
+    let early = tokio::time::timeout(Duration::from_secs(2), a.next_run()).await;
+    assert!(early.is_err(), "the node has created the group again");
+    cluster.run(&["group", "create", group().as_str()]).ok();
     assert!(a.next_run().await.0.token() > first.token());
 }
 

@@ -74,7 +74,10 @@ fn groups_are_created_shown_changed_and_deleted() {
     );
     let text =
         transcript(&cluster, &script).replace(&cluster.directory().display().to_string(), "DIR");
-    check("groups.txt", &text);
+    // `why` ends with the audit log's items, which have times.
+    let (steady, recorded) = text.split_once("RECORDED").unwrap();
+    assert!(recorded.contains("create group \"jobs/b\""), "{recorded}");
+    check("groups.txt", steady);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn the_verdict_follows_groups_and_servers() {
     cluster
         .run(&["group", "transfer", "g", "--force", "--no-wait"])
         .ok();
-    await_verdict(&cluster, "needs attention: no leader in 1 group: g\n");
+    await_verdict(&cluster, "needs attention: group g has no leader\n");
     cluster.run(&["group", "delete", "g"]).ok();
 
     cluster.kill_server(2);

@@ -139,7 +139,7 @@ fn each_rule_gives_its_outcome_and_nothing_is_applied_twice() {
         0o600
     );
     let status = set.cluster.run(&["status"]);
-    assert!((status.out + &status.err).contains("1 divergence is open"));
+    assert!((status.out + &status.err).contains("divergence 1 of"));
     let rules = set.nodes[old].home.join("rules.toml");
     std::fs::write(&rules, "\nrule = 1").unwrap();
     divergence(&set, &["merge", "1"]).fails(1, "line 2");

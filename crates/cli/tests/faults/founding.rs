@@ -77,7 +77,9 @@ fn the_survivor_of_a_restored_cluster_alerts_too() {
     old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
     for n in 0..3 {
         let mut restore = quorate();
-        restore.args(["snapshot", "restore"]).arg(&file);
+        restore
+            .args(["snapshot", "restore", "--epoch=1"])
+            .arg(&file);
         run(restore.args(server_options(&new, n))).ok();
     }
     let mut cluster = lose_two_disks(new.started(&[]));

@@ -357,7 +357,7 @@ fn status_names_a_member_that_was_not_restored_with_the_others() {
     old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
     let server = new.server_command(0);
     let mut restore = quorate();
-    restore.args(["snapshot", "restore"]).arg(file);
+    restore.args(["snapshot", "restore", "--epoch=1"]).arg(file);
     run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
     (0..2).for_each(|at| new.start_server(at));
     eventually("`status` names the cause", || {
@@ -405,7 +405,7 @@ async fn a_restore_waits_for_leases_that_may_hold_locks_and_warns_of_longer_ones
     old.run(&["snapshot", "save", file.to_str().unwrap()]).ok();
     let server = new.server_command(0);
     let mut restore = quorate();
-    restore.args(["snapshot", "restore"]).arg(file);
+    restore.args(["snapshot", "restore", "--epoch=1"]).arg(file);
     let said = run(restore.args(server.get_args().skip_while(|it| *it != "--name")));
     assert!(said.out.contains("nobody leads for 121."), "{}", said.out);
     assert!(said.err.contains("--ttl-longest 3600s"), "{}", said.err);

@@ -197,9 +197,10 @@ async fn a_restore_is_the_same_cluster_and_a_node_refuses_an_epoch_that_is_reuse
     let other = format!("--cluster-identity={}", ClusterIdentity(1));
     restore(&file, &old.moved(), &[&other]).fails(2, "snapshot is of another cluster");
 
-    for remark in ["warning: cannot find out", "warning: chose epoch 2"] {
+    restore(&file, &old.moved(), &[]).fails(2, "nothing here shows whether");
+    for (flags, remark) in [(&["--epoch=1"][..], ""), (&[], "warning: chose epoch 2")] {
         let new = old.moved();
-        let said = restore(&file, &new, &[]);
+        let said = restore(&file, &new, flags);
         assert!(said.err.contains(remark), "{said:?}");
         let new = new.started(&[]);
         assert_eq!(identity_of(&new), identity);
@@ -275,7 +276,11 @@ fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
     std::fs::write(&file, include_bytes!("../released/level3.snapshot")).unwrap();
     let (new, identity) = (old.moved(), ClusterIdentity(7));
     let given = format!("--cluster-identity={identity}");
-    assert!(restore(&file, &new, &[&given]).ok().contains("epoch 1;"));
+    assert!(
+        restore(&file, &new, &[&given, "--epoch=1"])
+            .ok()
+            .contains("epoch 1;")
+    );
     let mut new = new.started(&[]);
     assert_eq!(identity_of(&new), identity);
     new.kill_server(0);

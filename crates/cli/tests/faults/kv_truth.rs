@@ -19,8 +19,8 @@ use quorate_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
-use crate::support::Cluster;
 use crate::support::servers::{Servers, is_broken};
+use crate::support::{Cluster, eventually, get};
 
 /// Number of writers at each server.
 const WRITERS: usize = 6;
@@ -295,6 +295,14 @@ async fn set_up_users(servers: &Servers) {
     auth().auth_enable(pb::AuthEnableRequest {}).await.unwrap();
 }
 
+/// By the metrics, which need no login.
+async fn leader_of(cluster: &Cluster) -> usize {
+    let leads = |n: &usize| {
+        get(&cluster.endpoint(*n), "/metrics").contains("\nquorate_backbone_is_leader 1")
+    };
+    tokio::task::block_in_place(|| eventually("a server leads", || (0..3).find(leads)))
+}
+
 /// Grants and revokes the permission to write, and sometimes changes the password.
 async fn change_rights(servers: Servers, at: usize, root: String, run: Arc<Run>) {
     for n in 0_usize.. {
@@ -462,7 +470,7 @@ async fn every_answer_to_a_write_is_true_while_leaders_are_killed() {
     // Kill two leaders, one after the other; each is restarted.
     for _ in 0..2 {
         tokio::time::sleep(PHASE).await;
-        let leader = cluster.leader().await;
+        let leader = leader_of(&cluster).await;
         tokio::task::block_in_place(|| cluster.kill_server(leader));
         tokio::time::sleep(PHASE).await;
         tokio::task::block_in_place(|| cluster.start_server(leader));

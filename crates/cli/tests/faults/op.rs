@@ -223,7 +223,7 @@ fn a_node_whose_agent_is_away_is_planned_and_counted_until_it_is_excluded() {
             .cluster
             .run(&["status"])
             .out
-            .contains("1 agent is missing"))
+            .contains("its agent is away"))
         .then_some(())
     });
     let started = store.cluster.run(&[

@@ -81,7 +81,14 @@ async fn a_dropped_tenure_ends_before_the_next_begins_and_tokens_rise() {
     // At other addresses, so that the old holder never learns that its session is gone.
     let mut new = Cluster::prepare();
     for n in 0..3 {
-        let restore = ["snapshot", "restore", file, "--ttl-longest", "1s"];
+        let restore = [
+            "snapshot",
+            "restore",
+            "--epoch=1",
+            file,
+            "--ttl-longest",
+            "1s",
+        ];
         run(quorate().args(restore).args(server_options(&new, n))).ok();
         new.start_server(n);
     }

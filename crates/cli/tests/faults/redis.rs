@@ -305,6 +305,8 @@ fn running_set_is_taken_over_from_its_sentinels_files_without_the_fence() {
                     "redis",
                     "import",
                     "sentinel.conf",
+                    "--without-fence",
+                    "--durability=cache",
                     "--node",
                     &format!("n{n}"),
                 ])
@@ -359,7 +361,7 @@ fn failover_works_with_tls_and_acl_users_on_all_ports() {
         );
         set.configure_redis(n, &(module() + &more));
         let redis = format!(
-            "[databases.db.redis]\naddress = '127.0.0.1:{port}'\n{}",
+            "[databases.db.redis]\naddress = '127.0.0.1:{port}'\ndurability = 'cache'\n{}",
             login.replace("'q'", "'agent'")
         );
         set.configure_agent(n, &format!("require_client_cert = true\n{login}"), &redis);

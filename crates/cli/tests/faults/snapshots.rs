@@ -106,7 +106,14 @@ fn a_restored_cluster_grants_no_lock_while_an_old_holder_may_believe_in_its_own(
     let mut new = old.moved();
     for n in 0..3 {
         let mut command = quorate();
-        command.args(["snapshot", "restore", file, "--ttl-longest", "12s"]);
+        command.args([
+            "snapshot",
+            "restore",
+            "--epoch=1",
+            file,
+            "--ttl-longest",
+            "12s",
+        ]);
         run(command.args(server_options(&new, n))).ok();
     }
     let started = Instant::now();
@@ -149,7 +156,14 @@ async fn a_lease_that_may_hold_a_lock_cannot_be_renewed_after_a_restore() {
     let mut new = old.moved();
     for n in 0..3 {
         let mut command = quorate();
-        command.args(["snapshot", "restore", file, "--ttl-longest", "10s"]);
+        command.args([
+            "snapshot",
+            "restore",
+            "--epoch=1",
+            file,
+            "--ttl-longest",
+            "10s",
+        ]);
         let said = run(command.args(server_options(&new, n)));
         assert!(said.err.contains("The snapshot has 1 of them"), "{said:?}");
     }
@@ -197,12 +211,13 @@ fn what_one_member_has_left_founds_another_cluster_and_that_is_recorded() {
     let log = std::fs::read_to_string(old.log_path(2)).unwrap();
     assert!(log.contains("a new cluster was made"), "{log}");
     std::fs::remove_file(&file).unwrap();
+    std::fs::remove_file(file.with_added_extension("audit.jsonl")).unwrap();
     old.run(&recover).ok();
 
     let mut new = old.moved();
     for n in 0..3 {
         let mut command = quorate();
-        command.args(["snapshot", "restore", file.to_str().unwrap()]);
+        command.args(["snapshot", "restore", "--epoch=1", file.to_str().unwrap()]);
         run(command.args(server_options(&new, n))).ok();
         new.start_server(n);
     }
@@ -235,7 +250,7 @@ fn what_is_no_snapshot_or_is_damaged_is_refused() {
     bytes[middle] ^= 1;
     std::fs::write(&path, bytes).unwrap();
     let mut restore = quorate();
-    restore.args(["snapshot", "restore", shown]);
+    restore.args(["snapshot", "restore", "--epoch=1", shown]);
     run(restore.args(server_options(&cluster, 0))).fails(2, "checksum");
 }
 
@@ -303,7 +318,12 @@ fn snapshots_go_where_people_point_and_are_for_their_owner_only() {
     new.place(0, &at("mounted"));
     let restore = |file: &str| {
         let mut command = quorate();
-        command.args(["snapshot", "restore", at(file).to_str().unwrap()]);
+        command.args([
+            "snapshot",
+            "restore",
+            "--epoch=1",
+            at(file).to_str().unwrap(),
+        ]);
         run(command.args(server_options(&new, 0)))
     };
     std::fs::write(at("cut"), "no snapshot").unwrap();

@@ -63,6 +63,16 @@ pub(super) struct Requests {
     pub(super) release: Option<Leadership>,
 }
 
+/// What a campaign knows of its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum GroupState {
+    /// It has never contended there, so it may create the group.
+    New,
+    Joined,
+    /// It waits for the group's return. Creating it would drop the rules that the group had.
+    Deleted,
+}
+
 /// Tell it what happens, then call [`settle`](Self::settle).
 ///
 /// # Invariants
@@ -79,8 +89,7 @@ pub(super) struct Campaign {
     pub(super) end: Option<Result<(), Error>>,
     /// It stays out of elections for a moment.
     pub(super) is_resting: bool,
-    /// If so, an unknown group was deleted, which is worth a warning.
-    pub(super) was_elected: bool,
+    pub(super) group: GroupState,
     /// What the session was last asked for; `None` if that has to be repeated.
     is_contending: Option<bool>,
     tenure: Option<Tenure>,
@@ -101,7 +110,7 @@ impl Campaign {
             orders,
             end: None,
             is_resting: false,
-            was_elected: false,
+            group: GroupState::New,
             is_contending: None,
             tenure: None,
             busy: None,
@@ -128,7 +137,7 @@ impl Campaign {
     }
 
     pub(super) fn on_phase(&mut self, leadership: Leadership, phase: Phase) {
-        self.was_elected = true;
+        self.group = GroupState::Joined;
         match &mut self.tenure {
             Some(held) if held.leadership.tenure() == leadership.tenure() => held.phase = phase,
             tenure => {

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Reply;
-use super::campaign::{Campaign, Order, Phase};
+use super::campaign::{Campaign, GroupState, Order, Phase};
 use super::opening::open;
 use super::run::stop_margin;
 use crate::client::Client;
@@ -25,7 +25,7 @@ use crate::session::{CONTEND_MAX, Session, SessionEvent, SessionEvents, SessionO
 const TICK: Duration = Duration::from_millis(100);
 /// How long a campaign stays out of elections after a failure.
 const REST: Duration = Duration::from_secs(1);
-/// How often standbys contend again: they do not hear that their group was deleted.
+/// How often standbys contend again: they may have missed a deletion, or have lost their role.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a last release, or closing the session, may delay an exit. The TTL ends both anyway.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -224,6 +224,10 @@ impl Driver {
                 }
                 return;
             }
+            Some(SessionEvent::GroupDeleted { group }) => {
+                let standby = self.campaign(&group).filter(|it| !it.has_tenure());
+                return standby.into_iter().for_each(Campaign::contend_again);
+            }
             Some(SessionEvent::SessionLost { .. }) | None => return self.on_session_lost(),
             Some(_) => return,
         };
@@ -253,15 +257,13 @@ impl Driver {
                 }
                 Err(error) => self.close(Err(error)),
             },
-            Answer::Contended(_, _, Ok(())) => {}
-            Answer::Contended(group, id, Err(error)) => match error.api_kind() {
-                Some(ApiErrorKind::UnknownGroup) => {
-                    let campaign = self.campaigns.get_mut(&group);
-                    if campaign.is_some_and(|it| std::mem::take(&mut it.was_elected)) {
-                        tracing::warn!(%group, "the group was deleted; creating it again with the default settings");
-                    }
-                    self.missing.push((group, id));
+            Answer::Contended(group, id, Ok(())) => {
+                if let Some(campaign) = self.campaigns.get_mut(&group).filter(|it| it.id == id) {
+                    campaign.group = GroupState::Joined;
                 }
+            }
+            Answer::Contended(group, id, Err(error)) => match error.api_kind() {
+                Some(ApiErrorKind::UnknownGroup) => self.on_unknown_group(group, id),
                 _ => self.on_refused(group, id, error),
             },
             Answer::Created(groups, Err(error))
@@ -285,6 +287,19 @@ impl Driver {
                 }
             }
         }
+    }
+
+    fn on_unknown_group(&mut self, group: GroupName, id: u64) {
+        let Some(campaign) = self.campaigns.get_mut(&group).filter(|it| it.id == id) else {
+            return;
+        };
+        if campaign.group == GroupState::New {
+            return self.missing.push((group, id));
+        }
+        if std::mem::replace(&mut campaign.group, GroupState::Deleted) == GroupState::Joined {
+            tracing::warn!(%group, "the group was deleted; waiting until it is created again");
+        }
+        self.rest(group);
     }
 
     fn on_refused(&mut self, group: GroupName, id: u64, error: Error) {

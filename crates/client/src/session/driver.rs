@@ -520,6 +520,12 @@ impl Driver {
                     tenures,
                 });
             }
+            SessionDown::Deleted(kept_alive, groups) => {
+                self.on_plain(kept_alive);
+                for group in groups {
+                    self.shared.tell(SessionEvent::GroupDeleted { group });
+                }
+            }
             other => other
                 .into_plain()
                 .into_iter()

@@ -104,6 +104,11 @@ pub enum SessionEvent {
         /// The order.
         directive: ReplicaDirective,
     },
+    /// A group in which this session contended was deleted. A broken connection can lose this.
+    GroupDeleted {
+        /// The group.
+        group: GroupName,
+    },
     /// After a reconnect: all assignments, and the deletions that were not reported. A shard that
     /// is missing here is no longer hosted, but its data stays.
     ReplicaStanding {

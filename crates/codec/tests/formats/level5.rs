@@ -12,7 +12,12 @@ const LEVEL: FeatureLevel = FeatureLevel(5);
 const RAISE: Command = Command::RaiseFeatureLevel { level: LEVEL };
 
 pub(crate) fn commands() -> Vec<Command> {
-    vec![RAISE, update_options(Some(Revision(7)))]
+    let expire = quorate_coord::AuditCommand::Expire(quorate_types::WallTime(7));
+    vec![
+        RAISE,
+        update_options(Some(Revision(7))),
+        Command::Audit(expire),
+    ]
 }
 
 fn update_options(expected: Option<Revision>) -> Command {

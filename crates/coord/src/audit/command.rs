@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_keys::PublicKey;
 use quorate_record::{Endorsement, Subject};
 use quorate_text::Message;
-use quorate_types::{FeatureLevel, Outage, Principal, ReplicaId};
+use quorate_types::{FeatureLevel, Outage, Principal, ReplicaId, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::audit::RecordStore;
+use crate::audit::{RECORD_KEPT_WHILE_ROOM, RecordStore};
 use crate::command::Subcommand;
 use crate::command::permissions::Needs;
 use crate::context::Context;
@@ -43,6 +43,9 @@ pub enum AuditCommand {
         /// For how long.
         after_ms: u64,
     },
+    /// The items before this time no longer fit. It has an effect only with the retention
+    /// [`RECORD_KEPT_WHILE_ROOM`].
+    Expire(WallTime),
 }
 
 impl Subcommand for AuditCommand {
@@ -50,6 +53,7 @@ impl Subcommand for AuditCommand {
         match self {
             Self::ListZnodes => Rule::Tree.level(),
             Self::Outages(_) | Self::QuorumRegained { .. } => Rule::Outages.level(),
+            Self::Expire(_) => Rule::BoundedAuditLog.level(),
             _ => Rule::ServerAuditItems.level(),
         }
     }
@@ -72,7 +76,9 @@ impl Subcommand for AuditCommand {
             }
             Self::ListZnodes => Some((Message::ListZnodes, Vec::new())),
             // Each outage gets a line of its own when it is applied.
-            Self::Endorse(_) | Self::Outages(_) | Self::QuorumRegained { .. } => None,
+            Self::Endorse(_) | Self::Outages(_) | Self::QuorumRegained { .. } | Self::Expire(_) => {
+                None
+            }
         }
     }
 
@@ -84,6 +90,7 @@ impl Subcommand for AuditCommand {
             Self::DownloadSnapshot
             | Self::TransferLeader(_)
             | Self::ListZnodes
+            | Self::Expire(_)
             | Self::QuorumRegained { .. } => 0,
             Self::Outages(outages) => (outages.iter())
                 .map(|outage| size_of::<Outage>() + outage.text_bytes())
@@ -107,7 +114,13 @@ impl AuditCommand {
             &Self::QuorumRegained { after_ms } => {
                 cx.events.push(Event::QuorumRegained { after_ms });
             }
-            Self::Denied { .. }
+            // An owner may have chosen a retention since this was proposed.
+            &Self::Expire(before) if record.kept_ms == Some(RECORD_KEPT_WHILE_ROOM) => {
+                let expired = &mut Arc::make_mut(record).expired_before;
+                *expired = before.max(*expired);
+            }
+            Self::Expire(_)
+            | Self::Denied { .. }
             | Self::DownloadSnapshot
             | Self::TransferLeader(_)
             | Self::ListZnodes => {}

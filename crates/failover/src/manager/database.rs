@@ -20,6 +20,8 @@ pub(super) struct Database {
     is_age_checked: bool,
     /// Why the last finished order failed.
     outage: Option<Outage>,
+    /// Whether the last process that answered may be somebody else's.
+    is_stranger: bool,
     /// When the last finished order was given.
     checked_at: Time,
     /// When its process was last seen to use a processor.
@@ -110,7 +112,7 @@ impl Database {
         else {
             panic!("the driver has a result without an order");
         };
-        match result {
+        match self.reject_stranger(result, stored) {
             Ok(mut observation) => {
                 stored.resolve_alias(&mut observation);
                 if let (Order::Save(tail), true) = (&order, observation.is_tail_saved) {
@@ -134,6 +136,28 @@ impl Database {
             Err(outage) => self.outage = Some(outage),
         }
         (self.driver, self.checked_at) = (Driver::Idle(order, ordered_at), ordered_at);
+    }
+
+    /// What a stranger says, and its end, tell nothing about this node's database.
+    fn reject_stranger(
+        &mut self,
+        result: Result<Observation, Outage>,
+        stored: &Stored,
+    ) -> Result<Observation, Outage> {
+        match result {
+            Ok(seen) => {
+                let doubt = stored.doubt_about(&seen);
+                self.is_stranger = doubt.is_some();
+                doubt.map_or(Ok(seen), |why| Err(Outage::Unknown(why)))
+            }
+            Err(Outage::Stopped(why)) if self.is_stranger => Err(Outage::Unknown(why)),
+            failed => failed,
+        }
+    }
+
+    /// Whether the driver's next order would reach somebody else's database.
+    pub(super) fn is_stranger(&self) -> bool {
+        self.is_stranger
     }
 
     /// Records the last observation in the agent's file. Another copy gets `new_id`. Returns whether

@@ -3,11 +3,11 @@
 //! [`Manager::obstacle`] returns the first obstacle in a purpose's row. To change who is eligible,
 //! change a row. The longer conditions are in `stand` and `lead`.
 
-use quorate_types::{FencingToken, NodeHealth, Time};
+use quorate_types::{FencingToken, NodeHealth, ReplicaSet, Time};
 
 use super::Manager;
 use super::handover::HANDOVER_TIMEOUT;
-use crate::driver::Role;
+use crate::driver::{Log, Role};
 use crate::status::{NOT_IN_SYNC, Status};
 
 /// What this copy is considered for.
@@ -56,8 +56,10 @@ pub(super) enum Obstacle {
     AwaitsFirstPrimary,
     /// It is to be the first primary, but is a replica.
     FirstPrimaryFollows,
-    /// It is a primary whose data is not the set's.
+    /// It is in use outside the set, as a primary or as another primary's replica.
     ForeignData,
+    /// It has yet to join, and lacks something that the guarantee needs.
+    Weak,
     /// An operator has chosen another node's data.
     PassedOver,
     /// Like `PassedOver`, and it is parked and bound by no promise.
@@ -106,7 +108,8 @@ impl Purpose {
                 Down, MakesWay, ParksForPredecessor, StandsAside, PriorityChanged,
             ]),
             Stand => (None, &[
-                Failing, NoReplica, AwaitsFirstPrimary, FirstPrimaryFollows, ForeignData, Leaving,
+                Failing, NoReplica, Weak, AwaitsFirstPrimary, FirstPrimaryFollows, ForeignData,
+                Leaving,
             ]),
             Vote => (None, &[NoPosition, NoVote]),
             Lead(_) => (None, &[
@@ -115,7 +118,7 @@ impl Purpose {
             ]),
             Promote(token) => (Some(Lead(token)), &[TokenUsed, NoData]),
             BeHealthy => (None, &[
-                Failing, RejectsWrites, Twin,
+                Failing, RejectsWrites, Twin, Weak,
                 Spare, AwaitsFirstPrimary, FirstPrimaryFollows, ForeignData, StandsAside,
                 NoReplica, UnsavedTail, Outsider, NoVote, Behind,
             ]),
@@ -165,7 +168,12 @@ impl Manager {
             Obstacle::FirstPrimaryFollows => {
                 is_founding && last.is_some_and(|seen| seen.role.is_linked())
             }
-            Obstacle::ForeignData => is_new && !is_founding && self.has_foreign_data(),
+            Obstacle::ForeignData => is_new && !is_founding && self.is_in_use_elsewhere(),
+            Obstacle::Weak => {
+                let is_newcomer =
+                    |set: &ReplicaSet| is_new && set.member_on(&self.settings.node).is_none();
+                last.is_some_and(|seen| seen.weakness.is_some()) && set.is_none_or(is_newcomer)
+            }
             Obstacle::PassedOver => self.is_passed_over(),
             Obstacle::StandsAside => self.stands_aside(now),
             Obstacle::Outsider => {
@@ -205,14 +213,23 @@ impl Manager {
                     "{twin} manages the same database; correct the address in one agent's file"
                 ));
             }
-            Obstacle::Spare | Obstacle::NoReplica => Status::NO_REPLICA,
+            Obstacle::Weak => {
+                let what = self.database.last()?.weakness.as_ref()?;
+                return Some(format!("{}{what}", Status::TOO_WEAK));
+            }
+            Obstacle::Spare | Obstacle::NoReplica => match self.database.last()?.log {
+                Log::History {
+                    is_empty: false, ..
+                } => Status::NO_REPLICA_WITH_DATA,
+                _ => Status::NO_REPLICA,
+            },
             Obstacle::AwaitsFirstPrimary => "it waits for the first primary",
             Obstacle::FirstPrimaryFollows => {
                 "it is to be the first primary, but replicates from another"
             }
             Obstacle::ForeignData => {
-                "it is a primary with data of its own; \
-                 to have that replaced, run `REPLICAOF 127.0.0.1 0` there"
+                "it is in use outside the set; \
+                 to have its data saved and replaced, run `REPLICAOF 127.0.0.1 0` there"
             }
             Obstacle::StandsAside => Status::STANDS_ASIDE,
             Obstacle::UnsavedTail => "its diverged writes are not saved yet",

@@ -38,14 +38,19 @@ impl Manager {
         }
     }
 
-    /// Whether the database is a primary with keys that no history of the set explains.
-    pub(super) fn has_foreign_data(&self) -> bool {
+    /// Whether somebody else relies on the database, which has a history that the set lacks. A
+    /// fence lets a primary take writes only for an agent.
+    pub(super) fn is_in_use_elsewhere(&self) -> bool {
         self.database.last().is_some_and(|seen| {
-            let has_data = !matches!(seen.log, Log::History { is_empty: true, .. });
+            let Log::History { is_empty, .. } = seen.log else {
+                return false;
+            };
+            let is_in_use = match seen.role {
+                Role::Primary => seen.has_fence || !is_empty,
+                _ => seen.role.is_linked(),
+            };
             // An agent that has lost its file learns from its peers that the data is the set's.
-            let is_ours = matches!(seen.log, Log::History { .. })
-                && self.stored.exact_position(&seen.log).is_some();
-            seen.role == Role::Primary && has_data && !is_ours
+            is_in_use && !self.stored.knows_history(&seen.log)
         })
     }
 

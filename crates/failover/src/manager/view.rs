@@ -44,6 +44,7 @@ impl Manager {
             has_fence: last.is_some_and(|seen| seen.has_fence),
             problem: self.problem(now),
             warning: self.servers.warning(),
+            weakness: last.and_then(|seen| seen.weakness.clone()),
         }
     }
 

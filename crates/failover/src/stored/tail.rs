@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::{Fork, Stored};
 use crate::driver::{Log, Observation, Role, Tail};
 
+/// Data from outside the set has no position, so its tail ends at one of so many offsets.
+const OUTSIDE_OFFSETS: u64 = 1_000_000_000;
+
 /// A copy's log from before its tail was read. Redis serves its backlog only as a primary, and that
 /// moment gives the same data a new history id. The copy must not lose its vote by it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +35,7 @@ impl Stored {
 
     /// Whether a tenure began with all writes up to `own`. That holds across restarts too, unlike
     /// the offsets of a stream.
-    fn contains(&self, token: FencingToken, own: DataPosition) -> bool {
+    pub(super) fn contains(&self, token: FencingToken, own: DataPosition) -> bool {
         let history = |end| self.history_by(end, |fork| fork.base.or(fork.loaded));
         let theirs = history(DataPosition { token, offset: 0 });
         DataPosition::last_common(&history(own), &theirs) >= Some(own)
@@ -82,17 +85,26 @@ impl Stored {
             {
                 false
             }
+            // It has never been in the set, so it may be the only copy of its data.
+            (None, _) if last == FencingToken::ZERO => {
+                copy.followed == FencingToken::ZERO && !self.has_adopted(token, log)
+            }
             // No stream can be compared, as after a restart from an append-only file. So save the
-            // copy, unless it has never joined the set, or is known to be contained.
+            // copy, unless it is known to be contained.
             (None, _) => {
                 let end = own.filter(|_| !has_led).or(self.loaded_end(log));
                 let is_contained = end.is_some_and(|end| self.contains(token, end));
-                FencingToken::ZERO < last && last < token && !is_contained
+                last < token && !is_contained
             }
+        };
+        // A range names its tail, and one node may bring data from outside several times.
+        let offset = match last {
+            FencingToken::ZERO => 1 + copy.data.0 % OUTSIDE_OFFSETS,
+            _ => 0,
         };
         let end = own.unwrap_or(DataPosition {
             token: last,
-            offset: 0,
+            offset,
         });
         let mut tokens = theirs.iter().map(|tenure| tenure.token);
         let successor = tokens.find(|token| *token > fork.unwrap_or(end).token)?;

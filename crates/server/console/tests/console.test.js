@@ -143,7 +143,7 @@ test("an ephemeral znode shows who holds it, and its data as text", async (conte
   const lab = await Lab.open(context);
   await lab.startServers();
   await lab.holdZnode("/master #1?&", "<b>host-7</b>");
-  await lab.visit("tree", /session \d+ at 127\.0\.0\.1:/);
+  await lab.visit("tree", /session 0x[\da-f]+ at 127\.0\.0\.1:/);
   await lab.page.getByText("master #1?&").click();
   await lab.sees("<b>host-7</b>");
   await lab.sees("world:anyone:cdrwa");

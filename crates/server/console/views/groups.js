@@ -7,6 +7,7 @@ import {
   card,
   choice,
   commands,
+  count,
   duration,
   field,
   filters,
@@ -41,11 +42,11 @@ const CAUSES = {
   session_revoked: "its session was revoked",
 };
 
-/** @param {Page<Group>} page */
+/** @param {Page<Group> & {total: number, meta: import("../api.js").Meta}} page */
 export function groups(page) {
   const rows = table(page.items, "No group matches.", {
     Group: (it) => groupLink(it.name),
-    Phase: (it) => badge(it.phase),
+    Phase: (it) => badge(page.meta.is_stale ? "unknown" : it.phase),
     Leader: (it) => nodeLink(it.leader),
     Tenure: (it) => it.tenure,
     "Fencing token": (it) => it.token,
@@ -53,11 +54,11 @@ export function groups(page) {
   });
   return [
     filters(
-      field("Name contains", "q"),
+      field("Name, phase or leader contains", "q"),
       field("Held by node", "node"),
       choice("Show", "troubled", { true: "Leaderless" }),
     ),
-    card("", rows),
+    card(page.total === 1 ? "1 group" : `${count(page.total)} groups`, rows),
     pager(page),
   ];
 }
@@ -101,9 +102,9 @@ function timeline(periods, now) {
 
 /**
  * @param {{group: Group, why: Why, leaders: Leader[], now_ms: number, commands: string[],
- *   outages: import("./outages.js").Outage[]}} answer
+ *   outages: import("./outages.js").Outage[], meta: import("../api.js").Meta}} answer
  */
-export function group({ group, why, leaders, now_ms: now, outages, commands: offered }) {
+export function group({ group, why, leaders, now_ms: now, outages, commands: offered, meta }) {
   const { name, phase, contenders: total } = group;
   const periods = periodsOf(leaders, now);
   const history = table(periods.toReversed(), "None of its last tenures had a leader.", {
@@ -118,7 +119,9 @@ export function group({ group, why, leaders, now_ms: now, outages, commands: off
     Why: (it) => it.verdict,
   });
   return [
-    banner(toneOf(phase), `${phase}: ${why.reason}`, ...why.pending),
+    meta.is_stale
+      ? banner("", "unknown", `Last known: ${phase}: ${why.reason}`)
+      : banner(toneOf(phase), `${phase}: ${why.reason}`, ...why.pending),
     card(
       "Leaders",
       periods.length > 0 && timeline(periods, now),

@@ -45,19 +45,16 @@ const DETAILS = {
 const reasonOf = ({ reason, down_since_ms: since }) =>
   since ? [reason, " at ", time(since)] : [reason];
 
-/** @param {import("../api.js").Page<Member>} page */
+/** @param {import("../api.js").Page<Member> & {meta: import("../api.js").Meta}} page */
 export function nodes(page) {
   const rows = table(page.items, "No node matches.", {
     Node: (it) => nodeLink(it.name),
-    Health: (it) => badge(it.health),
+    Health: (it) => badge(page.meta.is_stale ? "unknown" : it.health),
     Reason: reasonOf,
     ...DETAILS,
   });
   return [
-    filters(
-      field("Name or label contains", "q"),
-      choice("Show", "troubled", { true: "Unhealthy or down" }),
-    ),
+    filters(field("Text contains", "q"), choice("Show", "troubled", { true: "Unhealthy or down" })),
     card("", rows),
     pager(page),
   ];
@@ -65,16 +62,19 @@ export function nodes(page) {
 
 /**
  * @param {{node: Member, groups: import("./groups.js").Group[], commands: string[],
- *   history: import("./outages.js").Happening[], outages: import("./outages.js").Outage[]}} answer
+ *   history: import("./outages.js").Happening[], outages: import("./outages.js").Outage[],
+ *   meta: import("../api.js").Meta}} answer
  */
-export function node({ node, groups, history, outages, commands: offered }) {
+export function node({ node, groups, history, outages, commands: offered, meta }) {
   const led = table(groups, "It leads no group.", {
     Group: (it) => groupLink(it.name),
     Phase: (it) => badge(it.phase),
     "Fencing token": (it) => it.token,
   });
   return [
-    banner(toneOf(node.health), node.health, node.reason && reasonOf(node)),
+    meta.is_stale
+      ? banner("", "unknown", `Last known: ${node.health}`)
+      : banner(toneOf(node.health), node.health, node.reason && reasonOf(node)),
     card("", table([node], "", DETAILS)),
     card(
       "Groups",

@@ -2,18 +2,18 @@
 
 import { graphs } from "../charts.js";
 import { h } from "../dom.js";
-import { banner, card, command, count, link, url } from "../widgets.js";
+import { banner, card, command, count, link, problemTable, url } from "../widgets.js";
 import { outageTable } from "./outages.js";
 import { serverCard } from "./servers.js";
 
 /**
  * @typedef {{servers: import("./servers.js").Server[], mode: string, mode_reasons: string[],
- *   version: string, nodes_troubled: number | null, outages: import("./outages.js").Outage[],
+ *   version: string, nodes_troubled: number, outages: import("./outages.js").Outage[],
  *   last_hour: import("../charts.js").Minute[],
  *   quorum: {can_commit: boolean, term: number},
- *   warnings: {message: string}[], groups: number, groups_leaderless: number,
+ *   warnings: import("../api.js").Problem[], groups: number, groups_leaderless: number,
  *   shards_under_replicated: number, shards_stuck: number, operations_running: number | null,
- *   operations_paused: number | null, approvals_waiting: number, divergences_open: number,
+ *   operations_paused: number, approvals_waiting: number, divergences_open: number,
  *   meta: import("../api.js").Meta}} Overview
  * @typedef {{title: string, value: string, note: string, tone: import("../widgets.js").Tone,
  *   href?: string}} Tile
@@ -22,7 +22,6 @@ import { serverCard } from "./servers.js";
 /** @param {Overview} it @returns {Tile[]} */
 function serverTiles(it) {
   const up = it.servers.filter((server) => server.is_up).length;
-  const hasQuorum = it.quorum.can_commit && !it.meta.is_stale;
   return [
     {
       title: "Servers up",
@@ -31,7 +30,7 @@ function serverTiles(it) {
       tone: up < it.servers.length ? "bad" : "good",
       href: url("servers"),
     },
-    hasQuorum
+    it.quorum.can_commit
       ? { title: "Quorum", value: "Yes", note: "the servers have a leader", tone: "good" }
       : { title: "Quorum", value: "No", note: "as far as this server sees", tone: "bad" },
     it.mode === "normal"
@@ -42,7 +41,7 @@ function serverTiles(it) {
 
 /** @param {Overview} it @returns {Tile[]} */
 function workTiles(it) {
-  /** @type {[string, number | null, string, "warn" | "bad", string][]} */
+  /** @type {[string, number, string, import("../widgets.js").Tone, string][]} */
   const counts = [
     [
       "Leaderless groups",
@@ -54,7 +53,7 @@ function workTiles(it) {
     [
       "Unhealthy nodes",
       it.nodes_troubled,
-      "by their agents' reports",
+      "down, or failing their checks",
       "warn",
       url("nodes", { troubled: "true" }),
     ],
@@ -68,7 +67,7 @@ function workTiles(it) {
     [
       "Paused operations",
       it.operations_paused,
-      `${it.operations_running} running`,
+      it.operations_running === null ? "of your team" : `${it.operations_running} running`,
       "warn",
       url("operations"),
     ],
@@ -76,7 +75,7 @@ function workTiles(it) {
       "Waiting approvals",
       it.approvals_waiting,
       "changes that others must approve",
-      "warn",
+      "info",
       url("approvals"),
     ],
     [
@@ -87,32 +86,34 @@ function workTiles(it) {
       url("divergences", { troubled: "true" }),
     ],
   ];
-  return counts.map(([title, number, note, tone, href]) =>
-    number === null
-      ? { title, value: "–", note: "needs a role for the whole cluster", tone: "" }
-      : { title, value: count(number), note, tone: number ? tone : "good", href },
-  );
+  return counts.map(([title, number, note, tone, href]) => ({
+    title,
+    value: count(number),
+    note,
+    tone: number ? tone : "good",
+    href,
+  }));
 }
 
-/** @param {Overview} it @param {Tile[]} tiles */
-function verdict(it, tiles) {
-  const wrong = tiles.filter((tile) => tile.tone === "bad" || tile.tone === "warn");
-  const down = it.servers.filter((server) => !server.is_up);
-  const lines = [
-    ...down.map((server) => `Server ${server.name} is down.`),
-    wrong.map((tile) => `${tile.title}: ${tile.value}`).join(" · "),
-    it.shards_stuck > 0 && `Stuck shard moves: ${it.shards_stuck}`,
-    ...it.mode_reasons,
-    ...it.warnings.map((warning) => warning.message),
-  ].filter(Boolean);
-  if (lines.length === 0)
-    return banner("good", "All is well", "All servers answer, and every group has a leader.");
-  return banner(
-    wrong.some((tile) => tile.tone === "bad") ? "bad" : "warn",
-    "Needs attention",
-    ...lines,
-  );
+/** The server's list of problems alone decides. @param {Overview} it @param {Tile[]} tiles */
+function verdict({ warnings, meta }, tiles) {
+  if (meta.is_stale) {
+    const why = "No quorum confirms this page. Its last known problems follow, if there were any.";
+    return h("section.banner", {}, h("h2", {}, "Unknown"), h("p", {}, why), problemTable(warnings));
+  }
+  if (warnings.length === 0)
+    return banner("good", "All is well", "All servers answer, and nothing needs a person.");
+  const tone = tiles.some((tile) => tile.tone === "bad") ? "bad" : "warn";
+  return h(`section.banner.${tone}`, {}, h("h2", {}, "Needs attention"), problemTable(warnings));
 }
+
+/** @param {Tile} tile @returns {Tile} */
+const unconfirmed = (tile) => ({
+  ...tile,
+  value: "Unknown",
+  note: `last known: ${tile.value}`,
+  tone: "",
+});
 
 /** @param {Tile} tile */
 function draw({ title, value, note, tone, href }) {
@@ -130,7 +131,7 @@ export function overview(answer) {
   const tiles = [...serverTiles(answer), ...workTiles(answer)];
   return [
     verdict(answer, tiles),
-    h("div.tiles.three", {}, tiles.map(draw)),
+    h("div.tiles.three", {}, (answer.meta.is_stale ? tiles.map(unconfirmed) : tiles).map(draw)),
     h("h2", {}, "The last hour"),
     graphs(answer.last_hour, answer.meta.server),
     card(
@@ -142,7 +143,7 @@ export function overview(answer) {
     card(
       "Commands",
       command("Ask each server for its own warnings", "status"),
-      answer.nodes_troubled !== null && command("See what to tune", "advise"),
+      !answer.meta.is_team && command("See what to tune", "advise"),
     ),
   ];
 }

@@ -14,6 +14,7 @@ import {
   offers,
   pager,
   parameter,
+  problemTable,
   table,
   toneOf,
   url,
@@ -26,7 +27,8 @@ import {
  * @typedef {{shard: string, replicas: {node: string, status: string}[], waits_for?: string}} Shard
  * @typedef {{node: string, zone: string | null, is_away: boolean, is_drained: boolean}} Host
  * @typedef {Shard & {set: string, commands: string[],
- *   reported: {node: string, role: string, lag: number | null}[] | null}} Database
+ *   warnings: import("../api.js").Problem[],
+ *   reported: {node: string, role: string, lag: number | null, address: string}[] | null}} Database
  */
 
 const STATES = ["leads", "ready", "loading", "leaving", "away"];
@@ -123,18 +125,19 @@ export function shards(page) {
 }
 
 /** @param {Database} database */
-function drawDatabase({ set, shard, replicas, reported, commands: offered }) {
+function drawDatabase({ set, shard, replicas, reported, warnings, commands: offered }) {
   const rows = replicas.map((it) => ({ ...it, ...reported?.find(({ node }) => node === it.node) }));
   return card(
     link(set, "group", { name: shard }),
     table(rows, "No agent has come yet.", {
       Node: (it) => nodeLink(it.node),
+      Address: (it) => (it.address ? h("code", {}, it.address) : "–"),
       Role: (it) => badge(it.role ?? "unknown"),
       Lag: (it) => (typeof it.lag === "number" ? `${count(it.lag)} bytes` : "–"),
       "At the servers": (it) => badge(it.status),
     }),
-    !reported &&
-      h("p.muted", {}, "No primary's agent has reported to this server in the last 15 s."),
+    !reported && h("p.muted", {}, "No agent has reported to this server in the last 7 s."),
+    warnings.length > 0 && h("div.banner.warn", {}, problemTable(warnings)),
     offers(offered, set),
   );
 }

@@ -1,12 +1,25 @@
 // One znode of ZooKeeper's tree, and its children.
 
 import { h } from "../dom.js";
-import { badge, banner, card, count, duration, link, pager, table, time } from "../widgets.js";
+import {
+  badge,
+  banner,
+  card,
+  count,
+  duration,
+  field,
+  filters,
+  link,
+  pager,
+  table,
+  time,
+} from "../widgets.js";
 
 /**
  * @typedef {{session: number, address: string, user: string, timeout_ms: number}} Owner
  * @typedef {{name: string, kind: string, owner?: Owner | null, children?: number,
  *   size_bytes?: number, version?: number, modified_ms?: number}} Znode
+ * @typedef {{acl: string[], data: string, encoding: string}} Content
  * @typedef {{znodes: number, sessions: number, size_bytes: number}} Totals
  */
 
@@ -28,7 +41,7 @@ const COLUMNS = {
   Kind: ({ kind }) => badge(kind, kind === "ephemeral" ? "good" : ""),
   "Held by": ({ owner }) =>
     owner &&
-    `session ${owner.session} at ${owner.address}, timeout ${duration(owner.timeout_ms)}` +
+    `session 0x${BigInt(owner.session).toString(16)} at ${owner.address}, timeout ${duration(owner.timeout_ms)}` +
       (owner.user === "anonymous" ? "" : `, user ${owner.user}`),
   Children: ({ children }) => children !== undefined && count(children),
   Bytes: ({ size_bytes }) => size_bytes !== undefined && count(size_bytes),
@@ -36,9 +49,23 @@ const COLUMNS = {
   "Changed (UTC)": ({ modified_ms }) => (modified_ms ? time(modified_ms) : ""),
 };
 
+/** All of a znode's data: its lines, or its bytes in hexadecimal. @param {Content} content */
+function drawData({ data, encoding }) {
+  if (encoding === "utf8") {
+    const parts = data.split(/([\n\t])/);
+    return h(
+      "pre",
+      {},
+      parts.map((part, at) => (at % 2 ? new Text(part) : part)),
+    );
+  }
+  const bytes = [...atob(data)].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0"));
+  return [h("small", {}, "Not text; its bytes in hexadecimal:"), h("pre", {}, bytes.join(" "))];
+}
+
 /**
  * @param {import("../api.js").Page<Znode> &
- *   {path: string, totals: Totals, znode?: Znode & {acl: string[], data: string}}} page
+ *   {path: string, totals: Totals, znode?: Znode & Content}} page
  */
 export function tree(page) {
   const { path, totals, znode } = page;
@@ -52,7 +79,7 @@ export function tree(page) {
     const why = "Its ACL does not let everybody read it. Log in as an administrator.";
     return [summary, ancestors(path), banner("warn", "This znode is protected", why)];
   }
-  const children = table(page.items, "It has no children.", {
+  const children = table(page.items, "No child matches.", {
     Name: ({ name }) => znodeLink(name, `${path === "/" ? "" : path}/${name}`),
     ...COLUMNS,
   });
@@ -62,8 +89,9 @@ export function tree(page) {
     card(
       "",
       table([znode], "", { ...COLUMNS, ACL: () => znode.acl.join(" ") }),
-      znode.data !== "" && h("pre", {}, znode.data),
+      znode.data !== "" && drawData(znode),
     ),
+    filters(field("Child contains", "q")),
     card("Children", children),
     pager(page),
   ];

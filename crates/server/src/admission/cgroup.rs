@@ -1,4 +1,4 @@
-//! How much memory the cgroups of this process leave to it.
+//! How much memory the cgroups of this process leave to it, or else its host.
 
 use std::path::{Path, PathBuf};
 
@@ -54,9 +54,14 @@ impl Cgroups {
         Self(own.lines().flat_map(|it| limited(root, it)).collect())
     }
 
-    /// The lowest limit, less what other processes hold of it.
+    /// The lowest limit, less what other processes hold of it. Without one, the host's memory is
+    /// the limit.
     pub(crate) fn limit(&self) -> Option<u64> {
-        self.limit_for(|| resident_bytes().unwrap_or(0))
+        let own_bytes = || resident_bytes().unwrap_or(0);
+        self.limit_for(own_bytes).or_else(|| {
+            let available = available_bytes(&std::fs::read_to_string("/proc/meminfo").ok()?)?;
+            Some(available + own_bytes())
+        })
     }
 
     fn limit_for(&self, own_bytes: impl Fn() -> u64) -> Option<u64> {
@@ -68,6 +73,15 @@ impl Cgroups {
         };
         self.0.iter().map(left).min()
     }
+}
+
+/// What the host can give without swapping.
+fn available_bytes(meminfo: &str) -> Option<u64> {
+    let line = meminfo
+        .lines()
+        .find_map(|it| it.strip_prefix("MemAvailable:"))?;
+    let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
+    Some(kib << 10)
 }
 
 /// The memory that this process may use.
@@ -119,10 +133,17 @@ mod tests {
             ("memory/memory.limit_in_bytes", "2000\n"),
             ("memory/a/memory.limit_in_bytes", "9223372036854771712\n"),
         ]);
-        let limit = |own| Cgroups::below(root.path(), own).limit();
+        let limit = |own| Cgroups::below(root.path(), own).limit_for(|| 0);
         assert_eq!(limit("0::/pod/server\n"), Some(1_000));
         assert_eq!(limit("5:cpu:/pod\n4:memory:/a/hidden\n0::/\n"), Some(2_000));
         assert_eq!(limit("0::/other\n"), None);
+    }
+
+    #[test]
+    fn without_a_limit_the_host_is_the_limit() {
+        let meminfo = "MemTotal:  900 kB\nMemFree:  1 kB\nMemAvailable:   3 kB\n";
+        assert_eq!(available_bytes(meminfo), Some(3_072));
+        assert!(Cgroups(Vec::new()).limit().is_some());
     }
 
     #[test]

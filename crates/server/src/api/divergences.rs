@@ -1,22 +1,10 @@
-//! Lists divergences, and counts those that need an operator.
+//! Lists divergences.
 
-use quorate_coord::State;
-use quorate_types::{Divergence, TailState};
+use quorate_types::Divergence;
 use quorate_wire::api::{ApiError, DivergenceList, ListDivergences};
 
 use super::{Caller, NativeApi};
 use crate::access::may_view;
-
-/// How many divergences are open, and how many of those are not saved.
-pub(crate) fn count(state: &State) -> (u32, u32) {
-    let states = state.divergences().iter().map(|it| it.tail.state);
-    states.fold((0, 0), |(open, unsaved), it| {
-        (
-            open + u32::from(it.is_open()),
-            unsaved + u32::from(it == TailState::Unsaved),
-        )
-    })
-}
 
 impl NativeApi {
     pub(super) async fn list_divergences(

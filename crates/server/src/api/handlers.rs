@@ -170,14 +170,6 @@ impl NativeApi {
             .await
     }
 
-    pub(super) async fn list_warnings(
-        &self,
-        caller: &Caller,
-    ) -> Result<Vec<api::Warning>, ApiError> {
-        let status = self.replica_status().await?;
-        Ok(warnings::of(self, &status, &self.replica.version(), caller))
-    }
-
     pub(super) async fn get_history(
         &self,
         caller: &Caller,

@@ -12,23 +12,26 @@ mod nodes;
 mod outages;
 mod overview;
 mod servers;
+mod timeline;
 mod tree;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{Query, State};
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use quorate_types::{Action, Principal};
+use quorate_types::{Action, Principal, Revision};
 use quorate_wire::api::{ApiError, ApiErrorKind, Freshness};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::cache::Cache;
 use super::{Caller, NativeApi};
+use crate::access::console_logins;
 use crate::context::CallContext;
 use crate::publish::Version;
 
@@ -39,11 +42,11 @@ const PAGE_BYTES: usize = 200 << 10;
 /// How long a server may take to confirm that it is up to date.
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(500);
 const LOCAL: Freshness = Freshness {
-    min_revision: quorate_types::Revision::ZERO,
+    min_revision: Revision::ZERO,
     stale_ok: true,
 };
 
-type Answer = Result<Value, ApiError>;
+type Answer<T> = Result<T, ApiError>;
 
 /// The query of any route. An empty text is no filter.
 #[derive(Default, Deserialize)]
@@ -68,31 +71,56 @@ struct Ask {
     caller: Caller,
     version: Arc<Version>,
     query: Parameters,
+    /// `q` in lower case, without spaces around it.
+    search: String,
+}
+
+/// Who answers, and how far to trust it.
+#[derive(Serialize)]
+struct Meta<'a> {
+    server: &'a str,
+    user: &'a Principal,
+    /// Whether the user's roles cover only some prefixes.
+    is_team: bool,
+    revision: Revision,
+    is_stale: bool,
+    /// The other servers that have a console, by name.
+    others: BTreeMap<String, String>,
+}
+
+#[derive(Serialize)]
+struct Refusal {
+    code: &'static str,
+    error: String,
 }
 
 /// Collects the items of one page.
 #[derive(Serialize)]
-struct Page {
-    items: Vec<Value>,
+struct Page<T> {
+    items: Vec<T>,
     /// The `after` of the next page.
     next: Option<String>,
     #[serde(skip)]
     room: (usize, usize),
 }
 
-impl Page {
+impl<T: Serialize> Page<T> {
     /// Returns false, without the item, if the page is full.
-    fn push(&mut self, cursor: String, item: impl Serialize) -> bool {
+    fn push(&mut self, cursor: String, item: T) -> bool {
         let (items, bytes) = self.room;
         if items == 0 || bytes == 0 {
             return false;
         }
-        let item = json!(item);
-        self.room = (items - 1, bytes.saturating_sub(item.to_string().len()));
+        let size = serde_json::to_vec(&item).expect("it has a JSON form").len();
+        self.room = (items - 1, bytes.saturating_sub(size));
         self.items.push(item);
         self.next = Some(cursor);
         true
     }
+}
+
+fn to_json(view: impl Serialize) -> Value {
+    serde_json::to_value(view).expect("it has a JSON form")
 }
 
 fn parse<T, E: std::fmt::Display>(
@@ -105,7 +133,7 @@ fn parse<T, E: std::fmt::Display>(
 }
 
 impl Ask {
-    fn empty_page(&self) -> Page {
+    fn empty_page<T>(&self) -> Page<T> {
         Page {
             items: Vec::new(),
             next: None,
@@ -114,12 +142,33 @@ impl Ask {
     }
 
     /// A page of items, each with its cursor.
-    fn page(&self, mut items: impl Iterator<Item = (impl ToString, impl Serialize)>) -> Value {
+    fn page<T: Serialize>(&self, mut items: impl Iterator<Item = (impl ToString, T)>) -> Page<T> {
         let mut page = self.empty_page();
         if items.all(|(cursor, item)| page.push(cursor.to_string(), item)) {
             page.next = None;
         }
-        json!(page)
+        page
+    }
+
+    /// Whether the search finds one of the texts that a row shows.
+    fn finds(&self, texts: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
+        let mut texts = texts.into_iter();
+        self.search.is_empty() || texts.any(|it| it.as_ref().to_lowercase().contains(&self.search))
+    }
+
+    fn meta(&self, is_stale: bool) -> Meta<'_> {
+        let replica = &self.api.replica;
+        let members = super::members::members_of(&replica.membership.borrow().configuration);
+        let others = (members.into_iter())
+            .filter(|it| it.id != replica.own && !it.witness && !it.client_address.is_empty());
+        Meta {
+            server: &replica.name,
+            user: &self.caller.principal,
+            is_team: self.allow("").is_err(),
+            revision: self.version.state.revision(),
+            is_stale,
+            others: others.map(|it| (it.name, it.client_address)).collect(),
+        }
     }
 
     /// The parameter `name`, which the route needs.
@@ -144,30 +193,27 @@ impl Ask {
         )
     }
 
-    async fn answer(&self, route: &str) -> Answer {
+    async fn answer(&self, route: &str, is_stale: bool) -> Answer<Value> {
+        let (history, caller) = (&self.api.history, &self.caller.principal);
         match route {
-            "overview" => self.overview().await,
-            "groups" => self.groups(),
-            "group" => self.group(),
-            "nodes" => Ok(self.nodes()),
-            "node" => self.node(),
-            "servers" => self.servers().await,
-            "server" => self.server().await,
-            "outages" => self.outages(),
-            "sets" => self.sets(),
-            "shards" => self.shards(),
-            "databases" => Ok(self.databases()),
-            "operations" => self.operations().await,
-            "operation" => self.operation().await,
-            "approvals" => self.approvals().await,
-            "divergences" => self.divergences().await,
-            "audit" => self.audit().await,
-            "tree" => self.tree(),
-            "history" => Ok(json!(
-                self.api
-                    .history
-                    .report(&self.caller.principal, self.query.since_ms)?
-            )),
+            "overview" => self.overview(is_stale).await.map(to_json),
+            "groups" => self.groups().map(to_json),
+            "group" => self.group().map(to_json),
+            "nodes" => Ok(to_json(self.nodes())),
+            "node" => self.node().map(to_json),
+            "servers" => self.servers().await.map(to_json),
+            "server" => self.server().await.map(to_json),
+            "outages" => self.outages().map(to_json),
+            "sets" => self.sets().map(to_json),
+            "shards" => self.shards().map(to_json),
+            "databases" => Ok(to_json(self.databases())),
+            "operations" => self.operations().await.map(to_json),
+            "operation" => self.operation().await.map(to_json),
+            "approvals" => self.approvals().await.map(to_json),
+            "divergences" => self.divergences().await.map(to_json),
+            "audit" => self.audit().await.map(to_json),
+            "tree" => self.tree().map(to_json),
+            "history" => history.report(caller, self.query.since_ms).map(to_json),
             _ => Err(ApiError::invalid(format!(
                 "there is no route {route:?}; see docs/reference/http-api.md"
             ))),
@@ -178,7 +224,28 @@ impl Ask {
 pub(crate) fn routes(api: &Arc<NativeApi>) -> Router {
     Router::new()
         .route("/api/v1/{route}", get(serve))
+        .route("/api/v1/login", post(log_in))
+        .route("/api/v1/logout", post(log_out))
         .with_state((Arc::clone(api), Arc::default()))
+}
+
+#[derive(Serialize)]
+struct Login {
+    token: String,
+}
+
+async fn log_in(
+    State((api, _)): State<(Arc<NativeApi>, Arc<Cache>)>,
+    Extension(user): Extension<Principal>,
+) -> Result<Json<Login>, StatusCode> {
+    let token = console_logins::open(user.as_str(), api.replica.version().state.auth());
+    let token = token.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+    Ok(Json(Login { token }))
+}
+
+async fn log_out(headers: HeaderMap) -> StatusCode {
+    console_logins::close(&headers);
+    StatusCode::NO_CONTENT
 }
 
 async fn answer(
@@ -221,18 +288,13 @@ async fn answer(
             version: api.replica.version(),
             api,
             caller,
+            search: query.q.trim().to_lowercase(),
             query,
         };
         let began = std::time::Instant::now();
-        let mut answer = ask
-            .answer(uri.path().trim_start_matches("/api/v1/"))
-            .await?;
-        answer["meta"] = json!({
-            "server": ask.api.replica.name,
-            "user": ask.caller.principal,
-            "revision": ask.version.state.revision(),
-            "is_stale": is_stale,
-        });
+        let route = uri.path().trim_start_matches("/api/v1/");
+        let mut answer = ask.answer(route, is_stale).await?;
+        answer["meta"] = to_json(ask.meta(is_stale));
         ask.api
             .replica
             .metrics
@@ -269,7 +331,10 @@ async fn serve(
     (
         status,
         headers,
-        Json(json!({ "code": error.kind.code(), "error": error.message })),
+        Json(Refusal {
+            code: error.kind.code(),
+            error: error.message,
+        }),
     )
         .into_response()
 }

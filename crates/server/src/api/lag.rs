@@ -1,31 +1,19 @@
-//! The roles and the lag that databases' agents report to this server, for its console.
+//! Takes the reports of managed databases' agents.
 
-use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::time::{Duration, Instant};
-
-use quorate_types::{Action, GroupName};
+use quorate_types::Action;
 use quorate_wire::api::{ApiError, Done, ReplicaLag, ReportLag};
 
 use super::{Caller, NativeApi, no_group};
-use crate::lock;
 
-const KEPT: Duration = Duration::from_secs(15);
 const REPLICAS_MAX: usize = 32;
-const ROLE_BYTES_MAX: usize = 16;
+const TEXT_BYTES_MAX: usize = 4_096;
 
-type Reports = BTreeMap<GroupName, (Instant, Vec<ReplicaLag>)>;
-
-#[derive(Default)]
-pub(crate) struct Lags(Mutex<Reports>);
-
-impl Lags {
-    pub(super) fn of(&self, shard: &GroupName) -> Option<Vec<ReplicaLag>> {
-        lock(&self.0)
-            .get(shard)
-            .filter(|it| it.0.elapsed() < KEPT)
-            .map(|it| it.1.clone())
-    }
+fn text_bytes(replica: &ReplicaLag) -> usize {
+    let texts = [&replica.role, &replica.address].into_iter();
+    texts
+        .chain(&replica.warnings)
+        .map(|text| text.len() + 1)
+        .sum()
 }
 
 impl NativeApi {
@@ -34,34 +22,24 @@ impl NativeApi {
         caller: &Caller,
         report: ReportLag,
     ) -> Result<Done, ApiError> {
-        let state = &self.replica.version().state;
+        let (state, shard) = (&self.replica.version().state, report.shard);
         crate::access::allow(
             state,
             &caller.principal,
             Action::Contend,
-            Some(report.shard.as_str()),
+            Some(shard.as_str()),
         )?;
-        state
-            .shard_reader()
-            .shard(&report.shard)
-            .ok_or_else(|| no_group(&report.shard))?;
-        if report.replicas.len() > REPLICAS_MAX
-            || report
-                .replicas
-                .iter()
-                .any(|it| it.role.len() > ROLE_BYTES_MAX)
-        {
+        (state.shard_reader().shard(&shard)).ok_or_else(|| no_group(&shard))?;
+        let is_long = |replica| text_bytes(replica) > TEXT_BYTES_MAX;
+        if report.replicas.len() > REPLICAS_MAX || report.replicas.iter().any(is_long) {
             return Err(ApiError::invalid(format!(
-                "a report has at most {REPLICAS_MAX} replicas, with roles of {ROLE_BYTES_MAX} bytes"
+                "a report has at most {REPLICAS_MAX} replicas, each with {TEXT_BYTES_MAX} bytes of text"
             )));
         }
-        let mut reports = lock(&self.lags.0);
-        if reports
-            .insert(report.shard, (Instant::now(), report.replicas))
-            .is_none()
-        {
-            reports.retain(|_, it| it.0.elapsed() < KEPT);
+        if let Some(own) = report.replicas.first().filter(|_| report.has_served_on) {
+            self.history.note_served_on(&shard, &own.node);
         }
+        self.problems.reports.note(shard, report.replicas);
         Ok(Done {
             revision: state.revision(),
         })

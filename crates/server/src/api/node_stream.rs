@@ -30,6 +30,8 @@ use crate::publish::Batch;
 use crate::replica::contact::lagging;
 use crate::tasks;
 
+/// The most deleted groups that one answer names.
+const DELETED_TOLD_MAX: usize = 1_000;
 /// Messages queued for a slow node. Beyond that, its stream falls behind in the ring, which is
 /// bounded, too.
 const QUEUE_ITEMS: usize = 256;
@@ -306,6 +308,8 @@ struct NodeStream<'a> {
     ready: VecDeque<SessionDown>,
     /// The batch being sent, and the position among the session's directives in it.
     batch: Option<(Arc<Batch>, usize)>,
+    /// Deleted groups of the session, for the next answers to keep-alives.
+    deleted: VecDeque<quorate_types::GroupName>,
     answers: mpsc::UnboundedSender<Answer>,
     answered: mpsc::UnboundedReceiver<Answer>,
     keep_alives: usize,
@@ -334,6 +338,7 @@ impl<'a> NodeStream<'a> {
             cursor: DirectiveCursor::new(session),
             ready: VecDeque::new(),
             batch: None,
+            deleted: VecDeque::new(),
             answers,
             answered,
             keep_alives: 0,
@@ -386,6 +391,8 @@ impl<'a> NodeStream<'a> {
                         if let Err(denied) = right.check(&version.state) {
                             return Err(self.deny(&version.state, denied, true).await);
                         }
+                        let deleted = batch.deleted_groups(self.cursor.session());
+                        self.deleted.extend(deleted.iter().cloned());
                         self.batch = Some((batch, 0));
                     }
                 }
@@ -523,8 +530,17 @@ impl<'a> NodeStream<'a> {
 
     /// The next message: answers first, then the session's directives in the batch.
     fn next_down(&mut self) -> Next {
-        if let Some(message) = self.ready.pop_front() {
-            return Next::Message(message);
+        match self.ready.pop_front() {
+            Some(SessionDown::Plain(answer @ NodeDown::KeptAlive { .. }))
+                if !self.deleted.is_empty() =>
+            {
+                let groups = self
+                    .deleted
+                    .drain(..self.deleted.len().min(DELETED_TOLD_MAX));
+                return Next::Message(SessionDown::Deleted(answer, groups.collect()));
+            }
+            Some(message) => return Next::Message(message),
+            None => {}
         }
         let Some((batch, next)) = &mut self.batch else {
             return Next::All;
@@ -550,7 +566,7 @@ impl<'a> NodeStream<'a> {
             let (state, user) = (&self.api.replica.version().state, &self.caller.principal);
             state.nodes().is_ownerless(session)
                 && *user != crate::tls::anonymous()
-                && state.roles().allow(user, Action::Contend, None).is_ok()
+                && state.roles().admit(user, Action::Contend, None).is_ok()
         };
         if is_due && let Err(error) = resume(self.api, self.caller, session).await {
             return Err(refuse(self.down, error).await);

@@ -1,18 +1,9 @@
 //! The cluster's mode and the rate limits.
 
-use quorate_coord::Overload;
 use quorate_types::Action;
 use quorate_wire::api::{ApiError, GetOverload, OverloadView};
 
 use super::{Caller, NativeApi};
-
-/// Why the mode is what it is: a pin first, then each overloaded server.
-pub(super) fn reasons(overload: &Overload) -> Vec<String> {
-    let pin = (overload.pin.iter()).map(|(_, by)| format!("{:?} has pinned it", by.as_str()));
-    let reports = (overload.reports.iter())
-        .map(|(server, it)| format!("server {server} is overloaded: {}", it.why));
-    pin.chain(reports).collect()
-}
 
 impl NativeApi {
     pub(super) async fn get_overload(
@@ -30,7 +21,7 @@ impl NativeApi {
         Ok(OverloadView::new(
             overload.mode(),
             overload.pin.is_some(),
-            reasons(overload),
+            crate::problems::overload_reasons(overload),
             overload.rate_limits.clone(),
         ))
     }

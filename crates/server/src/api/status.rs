@@ -105,6 +105,20 @@ impl NativeApi {
             .expect("it is never closed")
     }
 
+    pub(super) async fn list_warnings(
+        &self,
+        caller: &super::Caller,
+    ) -> Result<Vec<api::Warning>, ApiError> {
+        let mut warnings = self.warnings.of_server(&self.replica_status().await?);
+        if crate::witness::refusal(&self.replica).is_none() {
+            let (problems, caller) = (Arc::clone(&self.problems), caller.principal.clone());
+            let list = move || problems.list(&problems.replica.version(), Some(&caller));
+            let list = run_admitted(SCANNING.acquire(), list).await;
+            warnings.extend(list.expect("it is never closed").warnings);
+        }
+        Ok(warnings)
+    }
+
     pub(super) async fn status(
         &self,
         caller: &super::Caller,

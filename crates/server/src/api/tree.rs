@@ -8,8 +8,8 @@ use quorate_replica::Refusal;
 use quorate_replica::admission::Use;
 use quorate_types::Action;
 use quorate_wire::api::{
-    ApiError, Done, Freshness, ImportZnodes, ListTreeSessions, ListZnodes, TreeSession,
-    TreeSessionPage, TreeStatus, Znode, ZnodeAcl, ZnodePage,
+    ApiError, ApiErrorKind, Done, Freshness, ImportZnodes, ListTreeSessions, ListZnodes,
+    TreeSession, TreeSessionPage, TreeStatus, Znode, ZnodeAcl, ZnodePage,
 };
 
 use super::{Caller, NativeApi, refusal};
@@ -126,9 +126,16 @@ impl NativeApi {
         }
         let _permit = self.admit_list(caller).await?;
         let tree = version.state.tree();
+        let is_anonymous = caller.principal == crate::tls::anonymous();
         let (mut znodes, mut bytes, mut next) = (Vec::new(), 0, None);
         for (path, znode) in tree.znodes_after(request.after.as_deref()) {
             if znode.owner().is_none() {
+                if is_anonymous && !tree::allows(znode.acl(), Perms::READ, &[]) {
+                    let message = format!(
+                        "the ACL of {path:?} does not let everybody read it: show a certificate, or log in as an administrator"
+                    );
+                    return Err(ApiError::new(ApiErrorKind::PermissionDenied, message));
+                }
                 let znode = exported(path, znode);
                 bytes += znode.size_bytes();
                 next = (bytes >= PAGE_BYTES).then(|| znode.path.clone());

@@ -6,14 +6,16 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_coord::{AuditCommand, Command, RECORD_KEPT_WHILE_ROOM};
 use quorate_storage::{FileStamp, RecordNames, RecordReader, StorageError};
 use quorate_types::WallTime;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::blocking;
 use super::exchange::{Exchange, Fetcher};
-use super::retention::{delete_expired, expired_at_level2};
+use super::retention::{BYTES_MAX, delete_expired, expired_at_level2, fits_from};
 use crate::clock;
+use crate::context::CallContext;
 use crate::replica::ReplicaHandle;
 use crate::replica::contact::NO_LEADER_TIME;
 use crate::threads::audit::Recorder;
@@ -83,6 +85,7 @@ impl Keeper {
             let has_caught_up = replica.contact.has_caught_up();
             let is_replaying = !has_caught_up && replica.contact.check(NO_LEADER_TIME).is_ok();
             let round = self.round(has_caught_up).await;
+            self.bound_size(&replica).await;
             let has_tried_all = round.is_ok() && self.fetcher.silent.is_empty();
             let is_whole = round.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write the audit log's folder `record`");
@@ -121,17 +124,31 @@ impl Keeper {
         }
     }
 
+    /// The leader lets the oldest items expire if the log is too large, and its owner has chosen no
+    /// retention. That goes through the log, so that every reader can tell it from a deletion.
+    async fn bound_size(&self, replica: &ReplicaHandle) {
+        let is_bounded = replica.version().state.record().kept_ms() == Some(RECORD_KEPT_WHILE_ROOM);
+        if !is_bounded || replica.role.borrow().leader != Some(replica.own) {
+            return;
+        }
+        let (reader, now) = (self.reader().await, clock::wall());
+        if let Some(before) = blocking(&reader, move |it| fits_from(it, BYTES_MAX, now)).await
+            && before > replica.version().state.record().expired_before(now)
+        {
+            let expire = Command::Audit(AuditCommand::Expire(before));
+            replica.propose_own(&CallContext::NONE, expire).await;
+        }
+    }
+
     /// Returns whether the log is whole afterwards. Deletes nothing unless `has_caught_up`: a
     /// restarted server has its snapshot's retention, which may be shorter than the current one.
     async fn round(&mut self, has_caught_up: bool) -> Result<bool, StorageError> {
         let (now, version) = (clock::wall(), self.exchange.publisher.version());
-        let young = WallTime(
-            version
-                .state
-                .record()
-                .kept_ms()
-                .map_or(0, |it| now.0.saturating_sub(it)),
-        );
+        let record = version.state.record();
+        let young = match record.kept_ms() {
+            Some(RECORD_KEPT_WHILE_ROOM) => record.expired_before(now),
+            kept_ms => WallTime(kept_ms.map_or(0, |it| now.0.saturating_sub(it))),
+        };
         let mut expired = self.exchange.view.expired_before(&version.state);
         drop(version);
         self.fetcher.silent.clear();

@@ -1,12 +1,27 @@
 //! Which files of the audit log have expired.
 
+use quorate_coord::RECORD_KEPT_MS_MIN as KEPT_MS_MIN;
 use quorate_record::{Change, Item};
 use quorate_storage::{RecordReader, StorageError};
 use quorate_text::KEEP_RECORD_AT_LEVEL2;
 use quorate_types::WallTime;
 
-/// The shortest retention of feature level 2.
-const KEPT_MS_MIN: u64 = 3_600_000;
+/// The size of the items in a log without a retention.
+pub(super) const BYTES_MAX: u64 = 1 << 30;
+
+/// The time before which items must expire, if the files have more than so many bytes. Those of the
+/// last hour stay.
+pub(super) fn fits_from(reader: &RecordReader, bytes_max: u64, now: WallTime) -> Option<WallTime> {
+    let (firsts, mut bytes) = (reader.folder.firsts(), 0);
+    let last_to_go = firsts.iter().rposition(|first| {
+        bytes += reader.folder.size_bytes(*first);
+        bytes > bytes_max
+    })?;
+    let oldest_kept = reader.read(*firsts.get(last_to_go + 1)?, 1).pop()?;
+    // A file goes once the first item of the next one has expired.
+    let before = Item::decode(&oldest_kept).ok()?.at.0 + 1;
+    Some(WallTime(before.min(now.0.saturating_sub(KEPT_MS_MIN))))
+}
 
 /// Deletes the files before the last one that begins with an expired item, up to number `until`.
 pub(super) fn delete_expired(
@@ -101,6 +116,11 @@ mod tests {
             tree.add(hash_of(&item.encode()));
         }
         let reader = RecordReader { folder, tree };
+        let (late, newest) = (WallTime(9 * KEPT_MS_MIN), reader.folder.size_bytes(9));
+        assert_eq!(fits_from(&reader, u64::MAX, late), None);
+        assert_eq!(fits_from(&reader, newest, late), Some(WallTime(10)));
+        let soon = WallTime(KEPT_MS_MIN + 4);
+        assert_eq!(fits_from(&reader, newest, soon), Some(WallTime(4)));
         for (until, young, first) in [(12, 3, 0), (5, 12, 3), (12, 7, 6)] {
             delete_expired(&reader, until, WallTime(young)).unwrap();
             assert_eq!(reader.first_kept(WallTime(young)), first);

@@ -125,6 +125,16 @@ impl ZooKeeperFile {
                     tls: "client_tls",
                 });
             }
+            tls if (tls == Some(false) || server.needs_login())
+                && !server.insecure
+                && !is_loopback(listen.ip()) =>
+            {
+                return Err(ConfigError::invalid(
+                    "zookeeper.listen",
+                    listen,
+                    "other hosts reach it, and it asks for no certificate: use TLS with `client_tls.ca`, or set `insecure = true`",
+                ));
+            }
             _ => {}
         }
         let user = self.user.map(|name| {

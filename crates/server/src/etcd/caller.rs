@@ -50,6 +50,11 @@ impl Caller {
         }
     }
 
+    /// Its user's name, which may be none while authentication is off.
+    pub(crate) fn name(&self) -> String {
+        (self.user.as_ref()).map_or_else(|| self.principal.to_string(), |it| it.user.clone())
+    }
+
     /// Whose share of the server's capacity the call uses.
     pub(crate) fn sharer(&self) -> Principal {
         sharer(self.user.as_ref(), &self.principal)

@@ -90,7 +90,7 @@ pub(crate) async fn compact_forever(etcd: Etcd, mode: AutoCompaction) {
 impl Etcd {
     /// Compacts on the server's own behalf. If that fails, a later round tries again, on whichever
     /// server leads then.
-    async fn compact_through(&self, through: u64) {
+    pub(super) async fn compact_through(&self, through: u64) {
         let own = Caller::own(CallContext::NONE);
         let command = Command::CompactKv {
             caller: own.user.clone(),

@@ -12,6 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::line::{Stand, below, created_at, first_below, plain, prefix, withdrawal, without_code};
 use super::observe::Observer;
+use super::reading_right::ReadingRight;
 use super::{Caller, Etcd, TXN_OPS_MAX, check_size, checked, convert};
 
 fn named(leader: Option<election::LeaderKey>) -> Result<election::LeaderKey, Status> {
@@ -107,13 +108,15 @@ impl Election for Etcd {
         request: Request<election::LeaderRequest>,
     ) -> Result<Response<Self::ObserveStream>, Status> {
         let prefix = prefix(&request.get_ref().name);
+        let caller = self.caller(&request)?;
+        let right = ReadingRight::new(Some(caller.name()), self.replica.version().state.auth());
         // Checks the caller's right, and that this server is up to date.
         let range = Range {
             count_only: true,
             ..below(&prefix)
         };
         self.range_as(&request, &range).await?;
-        let observer = Observer::new(self.clone(), &self.caller(&request)?, prefix).await?;
+        let observer = Observer::new(self.clone(), &caller, right, prefix).await?;
         let stream = futures_util::stream::try_unfold(observer, |mut observer| async move {
             Ok::<_, Status>(Some((observer.next().await?, observer)))
         });

@@ -194,6 +194,9 @@ pub(crate) fn of_refused_caller(refused: &Refused) -> Status {
     of_auth(&match refused {
         Refused::Unknown => return Status::unimplemented("this server has no such method"),
         Refused::Behind(_) => return behind(),
+        Refused::Unchecked => {
+            return Status::permission_denied(format!("quorate: {}", crate::access::UNCHECKED));
+        }
         Refused::Stranger => AuthError::UserEmpty,
         Refused::BadToken => AuthError::InvalidToken,
         Refused::Denied(_) => AuthError::PermissionDenied,

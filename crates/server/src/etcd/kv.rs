@@ -476,7 +476,7 @@ impl Etcd {
     }
 
     /// Waits until this server has freed what a compaction removed.
-    async fn swept(&self, revision: u64) {
+    pub(super) async fn swept(&self, revision: u64) {
         let mut changes = self.replica.publisher.changes();
         while self.replica.version().state.kv().swept() < revision {
             if changes.changed().await.is_err() {

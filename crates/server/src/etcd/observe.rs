@@ -12,6 +12,7 @@ use tonic::Status;
 
 use super::kv::MANY_KEYS;
 use super::line::below;
+use super::reading_right::ReadingRight;
 use super::waiting::Follow;
 use super::{Caller, Etcd, convert, errors};
 use crate::admission::blocking::read_aside;
@@ -40,12 +41,18 @@ async fn await_memory(admission: &Admission, value_bytes: usize) -> Result<(), S
 pub(super) struct Observer {
     etcd: Etcd,
     user: Principal,
+    right: ReadingRight,
     leaders: Leaders,
     follow: Option<Follow>,
 }
 
 impl Observer {
-    pub(super) async fn new(etcd: Etcd, caller: &Caller, prefix: Blob) -> Result<Self, Status> {
+    pub(super) async fn new(
+        etcd: Etcd,
+        caller: &Caller,
+        right: ReadingRight,
+        prefix: Blob,
+    ) -> Result<Self, Status> {
         let publisher = Arc::clone(&etcd.replica.publisher);
         let scan = KvOp::Range(below(&prefix));
         let is_long = (publisher.version().state.kv().read_bytes(&scan, MANY_KEYS)).is_none();
@@ -57,6 +64,7 @@ impl Observer {
         Ok(Self {
             etcd,
             user: caller.sharer(),
+            right,
             leaders,
             follow: None,
         })
@@ -71,6 +79,8 @@ impl Observer {
                     convert::size_bytes(&leader),
                 )
                 .await?;
+                let version = self.etcd.replica.version();
+                (self.right).check(version.state.auth(), [&leader.key].into_iter())?;
                 return Ok(election::LeaderResponse {
                     header: Some(self.etcd.header(revision)),
                     kv: Some(convert::key_value(&leader)),

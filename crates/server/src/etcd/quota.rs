@@ -1,6 +1,10 @@
-//! The key space's quota. A write that would exceed it is refused, and raises the alarm that makes
-//! every server refuse.
+//! The key space's quota. Old history makes way first. A write that would still exceed it is
+//! refused, and raises the alarm that makes every server refuse until there is room again.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use quorate_consensus::Role;
 use quorate_coord::kv::{KvError, KvOp, KvStore};
 use quorate_coord::{AlarmAction, AlarmKind, Command};
 use tokio::sync::Mutex;
@@ -8,11 +12,15 @@ use tonic::Status;
 
 use super::kv::check_rights;
 use super::{Caller, Etcd, REACH_TIMEOUT, errors};
+use crate::context::CallContext;
 
 /// Most bytes that a key takes beside its name and value.
 const KEY_OVERHEAD: usize = 256;
 /// Bytes that a lease takes.
 pub(super) const OF_LEASE: usize = 64;
+
+/// How often a server looks whether history must go, or its alarm may end.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Most bytes that an operation adds.
 pub(super) fn of_op(op: &KvOp, kv: &KvStore) -> usize {
@@ -24,6 +32,9 @@ pub(super) struct Quota {
     /// `None`: no limit.
     pub(super) bytes_max: Option<u64>,
     raising: Mutex<()>,
+    compacting: Mutex<()>,
+    /// False while an alarm of this server can only be a person's, which a person must clear.
+    may_have_raised: AtomicBool,
 }
 
 impl Quota {
@@ -31,6 +42,8 @@ impl Quota {
         Self {
             bytes_max,
             raising: Mutex::new(()),
+            compacting: Mutex::new(()),
+            may_have_raised: AtomicBool::new(true),
         }
     }
 }
@@ -51,10 +64,7 @@ impl Etcd {
         let Some(max) = self.quota.bytes_max else {
             return Ok(());
         };
-        let (found, of_keys) = {
-            let state = &self.replica.version().state;
-            (state.data_bytes(), state.kv().size_bytes())
-        };
+        let found = self.replica.version().state.data_bytes();
         if cost == 0 || found + cost as u64 <= max {
             return Ok(());
         }
@@ -62,14 +72,68 @@ impl Etcd {
             Some(op) => check_rights(&self.replica.version().state, caller, op)?,
             None => self.check_known(caller)?,
         }
+        // Boxed, or the future of every write would be larger.
+        if let Some(left) = max.checked_sub(cost as u64)
+            && tokio::time::timeout(REACH_TIMEOUT, Box::pin(self.make_room(left))).await == Ok(true)
+        {
+            return Ok(());
+        }
+        let of_keys = self.replica.version().state.kv().size_bytes();
         // Room that znodes take comes back without a person, so that needs no alarm.
         if of_keys + cost as u64 > max {
-            // Boxed, or the future of every write would be larger.
             let raising = Box::pin(self.raise_no_space(caller, found));
             // The call is refused even if raising the alarm takes too long.
             let _ = tokio::time::timeout(REACH_TIMEOUT, raising).await;
         }
         Err(errors::of_kv(&KvError::NoSpace { found }))
+    }
+
+    /// Drops the older half of the history until the data fits into so many bytes. False if it does
+    /// not fit without any history, or the compaction fails.
+    async fn make_room(&self, bytes: u64) -> bool {
+        let _turn = self.quota.compacting.lock().await;
+        loop {
+            let (revision, compacted) = {
+                let version = self.replica.version();
+                let store = version.state.kv();
+                (store.revision(), store.compacted())
+            };
+            self.swept(compacted).await;
+            if self.replica.version().state.data_bytes() <= bytes {
+                return true;
+            }
+            if compacted >= revision {
+                return false;
+            }
+            self.compact_through(compacted + (revision - compacted).div_ceil(2))
+                .await;
+            // Another server may have been faster.
+            if self.replica.version().state.kv().compacted() == compacted {
+                return false;
+            }
+        }
+    }
+
+    /// Clears this server's alarm once a tenth of the quota is free.
+    async fn clear_no_space(&self, max: u64) {
+        let (own, kind) = (self.replica.own, AlarmKind::NoSpace);
+        let is_on = || (self.replica.version().state.alarms()).any(|alarm| alarm == (kind, own));
+        {
+            let _turn = self.quota.raising.lock().await;
+            if !self.quota.may_have_raised.fetch_and(is_on(), Relaxed) || !is_on() {
+                return;
+            }
+        }
+        let command = Command::Alarm {
+            action: AlarmAction::Clear,
+            member: own,
+            kind,
+        };
+        if self.make_room(max / 10 * 9).await
+            && self.replica.propose_own(&CallContext::NONE, command).await
+        {
+            tracing::info!("the key space has room again; cleared the alarm NOSPACE");
+        }
     }
 
     async fn raise_no_space(&self, caller: &Caller, found: u64) {
@@ -78,6 +142,7 @@ impl Etcd {
         if version.state.is_alarmed(AlarmKind::NoSpace) {
             return;
         }
+        self.quota.may_have_raised.store(true, Relaxed);
         tracing::warn!(found, "the key space is full; raising the alarm NOSPACE");
         let command = Command::Alarm {
             action: AlarmAction::Raise,
@@ -87,5 +152,30 @@ impl Etcd {
         if !self.replica.propose_own(&caller.context, command).await {
             tracing::warn!("could not raise the alarm NOSPACE; the next refused write tries again");
         }
+    }
+}
+
+/// Keeps history from filling the quota, until the task is dropped.
+pub(super) async fn keep_room_forever(etcd: Etcd) {
+    let Some(max) = etcd.quota.bytes_max else {
+        return;
+    };
+    while etcd.replica.contact.caught_up().await.is_err() {}
+    // What was left after the last compaction. Current data must not cost all history all the time.
+    let mut floor = 0;
+    loop {
+        let size = || etcd.replica.version().state.data_bytes();
+        floor = size().min(floor);
+        let limit = (max / 4 * 3).max(max.midpoint(floor));
+        if size() > limit && etcd.replica.role.borrow().role == Role::Leader {
+            tracing::warn!(
+                quota_bytes = max,
+                "the quota fills; dropping the oldest history"
+            );
+            etcd.make_room(limit - max / 32).await;
+            floor = size();
+        }
+        etcd.clear_no_space(max).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

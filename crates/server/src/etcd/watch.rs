@@ -20,7 +20,8 @@ use tokio_stream::Stream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Status, Streaming};
 
-use super::{Etcd, convert, errors};
+use super::reading_right::ReadingRight;
+use super::{Caller, Etcd, convert, errors};
 use crate::etcd::kv_hub::KvStream;
 use crate::etcd::kv_hub::reader::KvReader;
 use crate::http::meter::Meter;
@@ -38,7 +39,9 @@ impl Etcd {
         let context = CallContext::of(&extensions).clone();
         let head = Request::from_parts(metadata, extensions, ());
         // A bad token is refused with the first watch.
-        let user = (self.caller(&head)).map_or_else(|_| crate::tls::anonymous(), |it| it.sharer());
+        let (version, caller) = (self.replica.version(), self.caller(&head).ok());
+        let right = ReadingRight::new(caller.as_ref().map(Caller::name), version.state.auth());
+        let user = caller.map_or_else(crate::tls::anonymous, |it| it.sharer());
         let (stream, reader) = self.kv_hub.open(&context, user);
         let etcd = self.clone();
         let hearing = async move {
@@ -55,6 +58,7 @@ impl Etcd {
         let telling = Telling {
             etcd: self.clone(),
             reader,
+            right,
             notices: Vec::new().into_iter(),
             parts: VecDeque::new(),
             hearing: AbortOnDropHandle::new(tokio::spawn(hearing)),
@@ -70,6 +74,7 @@ impl Etcd {
 struct Telling {
     etcd: Etcd,
     reader: KvReader,
+    right: ReadingRight,
     /// What is left of the last notices.
     notices: std::vec::IntoIter<KvNotice>,
     /// What is left of the notice before these.
@@ -88,6 +93,10 @@ impl Telling {
                 return Ok(part);
             }
             if let Some(notice) = self.notices.next() {
+                if let KvNotice::Events { events, .. } = &notice {
+                    let keys = events.iter().map(|event| event.change.key());
+                    (self.right).check(self.etcd.replica.version().state.auth(), keys)?;
+                }
                 self.etcd.add_answers(notice, &mut self.parts);
                 continue;
             }

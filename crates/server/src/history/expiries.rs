@@ -76,6 +76,7 @@ mod tests {
                 was_unhealthy: false,
                 was_failing: false,
                 has_agent: false,
+                place: None,
             });
         }
         assert_eq!(events.index.by_session.len(), EVENTS_MAX);

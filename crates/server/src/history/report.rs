@@ -224,6 +224,9 @@ pub struct Expiry {
     /// Whether an agent is known for the node.
     #[serde(default)]
     pub has_agent: bool,
+    /// One of its groups, and how many contenders that had with it.
+    #[serde(default)]
+    pub place: Option<(quorate_types::GroupName, usize)>,
 }
 
 /// A keep-alive that came just in time.

@@ -40,6 +40,7 @@ pub(super) fn sample(history: &History) -> Sample {
 
 pub(super) async fn sample_forever(history: Arc<History>, warnings: Arc<ServerWarnings>) {
     let mut saving: Option<tasks::Blocking<()>> = None;
+    let mut placed_at = quorate_types::Revision::ZERO;
     let mut servers = super::timelines::ServerWatch::default();
     history.note_calls(&history.replica.metrics, clock::wall().0);
     for second in 1..u64::MAX {
@@ -53,6 +54,11 @@ pub(super) async fn sample_forever(history: Arc<History>, warnings: Arc<ServerWa
             (warnings.peers.own_trouble).set(status.disk_stalled.is_some(), has_warning);
             warnings.record_log_end(status.last);
         }
+        let version = history.replica.version();
+        if std::mem::replace(&mut placed_at, version.state.revision()) != placed_at {
+            lock(&history.tracker).note_places(&version.state);
+        }
+        drop(version);
         if history.replica.contact.has_caught_up() {
             let mut samples = lock(&history.samples);
             samples.push((second, sample(&history)));

@@ -3,7 +3,7 @@
 
 use foldhash::HashMap;
 use quorate_coord::State;
-use quorate_types::{Cause, NodeAdmission, NodeName, Outage, OutageCause, SessionId};
+use quorate_types::{Cause, GroupName, NodeAdmission, NodeName, Outage, OutageCause, SessionId};
 
 use super::diagnosis::Loss;
 use super::tracker::Moment;
@@ -14,11 +14,40 @@ struct NodeSession {
     node: NodeName,
     ttl_ms: u64,
     admission: NodeAdmission,
+    /// As in [`Expiry`].
+    place: Option<(GroupName, usize)>,
+}
+
+/// A node whose session has expired, and that has not come back.
+pub(crate) struct DeadNode {
+    pub(crate) at_ms: u64,
+    place: Option<(GroupName, usize)>,
+}
+
+impl DeadNode {
+    pub(super) fn of(expiry: &Expiry) -> Self {
+        Self {
+            at_ms: expiry.at_ms,
+            place: expiry.place.clone(),
+        }
+    }
+
+    /// Whether its group is still a contender short. Its successor may have another name, as a pod.
+    pub(crate) fn is_missed(&self, state: &State) -> bool {
+        self.place.as_ref().is_some_and(|(name, count)| {
+            (state.group(name)).is_some_and(|group| group.contenders.len() < *count)
+        })
+    }
 }
 
 /// The live sessions of nodes. The state forgets a session at its end.
 #[derive(Default)]
 pub(super) struct NodeSessions(HashMap<SessionId, NodeSession>);
+
+fn place_of(state: &State, session: SessionId) -> Option<(GroupName, usize)> {
+    let group = state.groups().contended_by(session).next()?;
+    Some((group.key.name.clone(), group.contenders.len()))
+}
 
 fn session_of(state: &State, name: &NodeName) -> Option<(SessionId, NodeSession)> {
     let node = state.node(name)?;
@@ -27,6 +56,7 @@ fn session_of(state: &State, name: &NodeName) -> Option<(SessionId, NodeSession)
         node: name.clone(),
         ttl_ms: session.ttl_ms,
         admission: node.admission,
+        place: place_of(state, session.key.id),
     };
     Some((session.key.id, known))
 }
@@ -41,6 +71,13 @@ impl NodeSessions {
     pub(super) fn of(state: &State) -> Self {
         let nodes = state.sessions().nodes();
         Self((nodes.filter_map(|node| session_of(state, &node.spec.name))).collect())
+    }
+
+    /// Call it every second: no event says that a node contends, and its end leaves no trace.
+    pub(super) fn note_places(&mut self, state: &State) {
+        for (id, session) in (self.0.iter_mut()).filter(|(id, _)| state.session(**id).is_some()) {
+            session.place = place_of(state, *id);
+        }
     }
 
     pub(super) fn ttl_ms(&self, id: SessionId) -> u64 {
@@ -77,7 +114,13 @@ impl NodeSessions {
         cause: Cause,
         groups: u64,
     ) {
-        let Some(NodeSession { node, ttl_ms, .. }) = self.0.remove(&session) else {
+        let Some(NodeSession {
+            node,
+            ttl_ms,
+            place,
+            ..
+        }) = self.0.remove(&session)
+        else {
             return;
         };
         let what = match cause {
@@ -109,6 +152,7 @@ impl NodeSessions {
             node,
             ttl_ms,
             groups,
+            place,
         };
         events.push_expiry(expiry);
     }
@@ -147,6 +191,7 @@ pub(super) fn note_unhealthy_release(
             was_unhealthy: true,
             was_failing: outage.cause == DatabaseFailing,
             has_agent: true,
+            place: None,
         });
     }
 }

@@ -10,7 +10,7 @@ use foldhash::HashMap;
 use opentelemetry::KeyValue;
 use quorate_coord::{Event, Group, State, TenureOf};
 use quorate_replica::{AppliedEntry, Next};
-use quorate_types::{Cause, GroupName, Outage, OutageId, Phase, SessionId, TraceId};
+use quorate_types::{Cause, GroupName, NodeName, Outage, OutageId, Phase, SessionId, TraceId};
 use tokio::time::{Instant, sleep_until};
 
 use super::diagnosis::{Loss, expired_within_ms};
@@ -58,6 +58,23 @@ pub(super) struct Moment<'a> {
 impl Tracker {
     pub(super) fn trace_of(&self, group: &GroupName) -> Option<TraceId> {
         Some(self.open.get(&self.gaps.get(group)?.failover)?.span.trace)
+    }
+
+    pub(super) fn note_places(&mut self, state: &State) {
+        self.sessions.note_places(state);
+    }
+
+    /// Dates a database's outage from now, since its last leader has served until now.
+    pub(super) fn note_served_on(&mut self, shard: &GroupName, node: &NodeName, now_ms: u64) {
+        let gap = self.gaps.get(shard);
+        if let Some(failover) = gap.and_then(|gap| self.open.get_mut(&gap.failover))
+            && failover.node.as_ref() == Some(node)
+        {
+            (failover.has_served_on, failover.loss.at_ms) = (true, now_ms);
+            if let Some((diagnosis, _)) = &mut failover.diagnosis {
+                *diagnosis = failover.loss.after_serving_on(true);
+            }
+        }
     }
 
     /// The outages that go on, with their times so far.

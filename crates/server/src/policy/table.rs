@@ -121,8 +121,14 @@ pub(super) fn routes() -> Vec<(&'static str, Policy)> {
         ("/health", policy![Nothing, Vital]),
         ("/grpc.health.v1.Health/Check", policy![Nothing, Vital]),
         ("/grpc.health.v1.Health/Watch", policy![Nothing, KeepAlive]),
-        ("/version", policy![Role(View), Other, Diagnosis]),
-        ("/metrics", policy![Role(View), Scrape, Diagnosis]),
+        (
+            "/version",
+            policy![Role(View), Other, Diagnosis, OpenInEtcd],
+        ),
+        (
+            "/metrics",
+            policy![Role(View), Scrape, Diagnosis, OpenInEtcd],
+        ),
         ("/.well-known/jwks.json", policy![Role(View), Other]),
     ]
 }

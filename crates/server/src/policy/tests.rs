@@ -50,6 +50,7 @@ fn describe(path: &str) -> String {
         ("for-leases", policy.has(Tag::ForLeases)),
         ("login", policy.has(Tag::Login)),
         ("watch", policy.has(Tag::Watch)),
+        ("open-in-etcd", policy.has(Tag::OpenInEtcd)),
         // As in `Service::call`.
         (
             "begins-trace",

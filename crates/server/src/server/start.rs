@@ -40,6 +40,7 @@ use crate::peer::tls_rollout::{self, TlsRollout};
 use crate::peer::{self, Introduction, Levels, PeerListener, Peers, Probation};
 use crate::port::{ClientListener, Clients, Routes};
 use crate::probes::{self, Probes};
+use crate::problems::Problems;
 use crate::publish::node_hub::NodeHub;
 use crate::publish::{Clocks, Publisher};
 use crate::replica::contact::{self, ContactEvent};
@@ -119,6 +120,7 @@ pub(super) fn start(
         replica: Arc::clone(replica),
         introduction: Arc::clone(&parts.introduction),
         zookeeper: api.zookeeper.clone(),
+        problems: Arc::clone(&api.problems),
         stop: running.stop.clone(),
     });
     if let Some(address) = config.metrics_listen {
@@ -136,6 +138,7 @@ pub(super) fn start(
                 router: probes.clone(),
                 replica: Arc::clone(replica),
                 gate: None,
+                needs_login: false,
             },
             connections_max: limits.probes,
             full_at: Arc::default(),
@@ -156,7 +159,7 @@ pub(super) fn start(
         tls: parts.certificates.client.clone(),
         connections_max: limits.clients,
         full_at: Arc::clone(&replica.metrics.http_full_at),
-        routes: Routes::of_clients(probes, &api, &etcd),
+        routes: Routes::of_clients(probes, &api, &etcd, config.needs_login()),
     }));
     let (clients, peers) = (running.client_address, running.peer_address);
     tracing::info!(name = config.name, member = replica.own.0, %clients, %peers, "started");
@@ -503,7 +506,11 @@ impl Parts {
                 peers: peers(),
                 watched: Arc::clone(&self.watched),
             },
-            lags: Default::default(),
+            problems: Arc::new(Problems {
+                replica: replica(),
+                history: Arc::clone(&running.history),
+                reports: Default::default(),
+            }),
         };
         (Arc::new(api), etcd)
     }

@@ -23,7 +23,7 @@ pub(super) async fn answer(accepted: &Accepted<'_>, first: [u8; 4]) -> Option<St
     let is_serving = accepted.is_serving();
     let may_view = || {
         let version = replica.version();
-        (version.state.roles()).allow(&peer.user, Action::View, Some(TREE_SCOPE))
+        (version.state.roles()).admit(&peer.user, Action::View, Some(TREE_SCOPE))
     };
     Some(match word {
         "ruok" => "imok".to_owned(),

@@ -280,27 +280,3 @@ async fn a_server_that_is_stopped_records_the_denials_that_wait() {
     server.leave().await;
     assert!(items(&server) > before);
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn without_access_control_a_node_resumes_with_or_without_its_token() {
-    let cluster = start(1).await;
-    let nobody = User::nobody(&cluster, 0).await;
-    let app = crate::auth::set_up(&nobody).await.token.unwrap();
-    let client = cluster.client(0).await;
-    let (named, expired) = (
-        client.clone().with_token(&app),
-        client.clone().with_token("q1.00.1.1.1.00"),
-    );
-    for (name, first, second) in [("a", &named, &expired), ("b", &client, &named)] {
-        let told = Node::open(first, name, 60_000).await.told.borrow().clone();
-        let resumed = Node::stream(
-            second,
-            crate::support::resume(&told),
-            Duration::from_secs(1),
-        );
-        let resumed = resumed.await.unwrap();
-        resumed
-            .until("it is resumed", |it| it.session == told.session)
-            .await;
-    }
-}

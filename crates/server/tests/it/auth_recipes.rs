@@ -120,7 +120,7 @@ async fn a_watch_without_the_right_is_cancelled_as_it_is_created_and_others_of_i
         (9, b"b".as_slice())
     );
 
-    // As in etcd, the right is checked only when the watch is created.
+    // Unlike in etcd, the right is checked for as long as the watch lasts.
     let take = pb::AuthRoleRevokePermissionRequest {
         role: "mixed".to_owned(),
         key: "a".into(),
@@ -132,7 +132,9 @@ async fn a_watch_without_the_right_is_cancelled_as_it_is_created_and_others_of_i
         .unwrap();
     check(app.get("b").await, DENIED);
     root.put(put("c")).await.unwrap();
-    assert_eq!(watching.next().await.events.len(), 1);
+    let ended = watching.down.message().await.unwrap_err();
+    assert_eq!(ended.code(), Code::Unavailable);
+    let mut watching = Watching::open(&app).await;
     check_refused(&watching.create("a", "m", 0).await, WATCH_DENIED);
 }
 

@@ -156,6 +156,7 @@ async fn the_audit_log_names_the_user_of_a_token_even_without_access_control() {
         freshness: Default::default(),
         about: Some(quorate_record::Subject::User("root".into())),
     };
+    let client = client.with_token(root.token.as_ref().unwrap());
     let page = client.read_record(read, timeout).await.unwrap();
     let last = quorate_record::Item::decode(&page.items.last().unwrap().1).unwrap();
     assert!(format!("{last:?}").contains("alarm"), "{last:?}");

@@ -185,6 +185,11 @@ impl World {
         else {
             return;
         };
+        if let Some(run) = self.stranger_run(at) {
+            let is_known = std::mem::replace(&mut self.agent(at).run, run) == run;
+            let seen = self.ask_stranger(at, if is_known { &order } else { &Order::Observe });
+            return self.give(at, Input::Result(Box::new(Ok(seen))));
+        }
         let result = match std::mem::replace(&mut self.agent(at).run, run) {
             _ if run == 0 => Err(Outage::Stopped("refused".into())),
             known if known == run => Ok(self.carry_out(at, &order)),

@@ -79,6 +79,7 @@ impl World {
             }
             _ if self.random.u8(..20) == 0 => 20,
             _ if self.random.u8(..40) == 0 => 25,
+            _ if self.random.u8(..30) == 0 => 26,
             _ if self.random.u8(..10) == 0 => self.random.u8(22..24),
             _ => self.random.u8(..17),
         };
@@ -110,6 +111,7 @@ impl World {
                 let loss = Access::LOSSES[self.random.usize(..Access::LOSSES.len())];
                 self.restriction = (loss, until_ms);
             }
+            26 => self.lend_address(at, until_ms),
             23 => self.cut_from_peers(at, until_ms + 2 * TTL_MS),
             _ if self.weather != Weather::Rough || self.is_whole() && self.has_all_votes() => {
                 self.lose_data(at, until_ms);

@@ -59,6 +59,10 @@ impl Merges {
         self.origins.get(&id).map_or(id, |it| it.1)
     }
 
+    pub(super) fn is_saved(&self, id: u64) -> bool {
+        self.saved.contains(&id)
+    }
+
     /// Notes the writes that the set's copies still have. Only a file that is gone excuses a loss:
     /// a power cut must undo no merge whose outcome is listed.
     pub(super) fn note_kept(&mut self, kept: &BTreeSet<u64>) {

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_failover::{LinkState, Links, Loaded, Log, Observation, Order, Resync, Role, Shutdown};
+use quorate_failover::{
+    LinkState, Links, Loaded, Log, Observation, Order, Resync, Role, Shutdown, Site,
+};
 use quorate_types::Time;
 
 use super::{FAULTY_MS, HOSTS, Host, TTL_MS, Weather, World};
@@ -303,6 +305,11 @@ impl World {
         Observation {
             is_tail_saved,
             run: redis.run.to_string(),
+            site: Site {
+                is_elsewhere: false,
+                directory: Some("/data".into()),
+            },
+            weakness: self.is_weak(at).then(|| "it lacks the fence".into()),
             address: at.to_string(),
             role: match redis.mode {
                 Mode::Parked => Role::Parked,

@@ -45,6 +45,7 @@ impl World {
             Some(file) => self.restart_redis(at, file, until_ms),
             None => {
                 self.hosts[at].stored = Stored::default();
+                self.dismiss_stranger(at);
                 self.restart_agent(at, until_ms);
             }
         }

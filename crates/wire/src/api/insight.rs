@@ -30,15 +30,21 @@ extensible! {
         role: String,
         /// How far its offset is behind the primary's.
         lag: Option<u64>,
+        /// Where clients reach it.
+        address: String,
+        /// What only its agent sees, each with the way out.
+        warnings: Vec<String>,
     }
 }
 
 extensible! {
-    /// A database's replicas, as its primary's agent sees them.
+    /// A database's replicas, as one of its agents sees them.
     ReportLag {
         /// The database's shard.
         shard: GroupName,
-        /// Its replicas.
+        /// Its replicas, the reporter's own first.
         replicas: Vec<ReplicaLag>,
+        /// Whether the reporter's database still takes writes under an earlier agent's tenure.
+        has_served_on: bool,
     }
 }

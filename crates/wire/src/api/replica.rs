@@ -17,6 +17,8 @@ pub enum SessionDown {
     Plain(NodeDown),
     /// [`NodeDown::Opened`], with the servers' bound on clock rates and the session's node.
     Opened(NodeDown, DriftBound, Option<NodeName>),
+    /// [`NodeDown::KeptAlive`], with groups of the session that were deleted since the last one.
+    Deleted(NodeDown, Vec<GroupName>),
     /// The full state of a session.
     Standing {
         /// The newest directive that it includes.
@@ -38,9 +40,10 @@ impl SessionDown {
     #[must_use]
     pub fn into_plain(self) -> Option<NodeDown> {
         match self {
-            Self::Plain(message) | Self::Opened(message, ..) | Self::ShardPoll(message, _) => {
-                Some(message)
-            }
+            Self::Plain(message)
+            | Self::Opened(message, ..)
+            | Self::ShardPoll(message, _)
+            | Self::Deleted(message, _) => Some(message),
             Self::Standing {
                 directive_seq,
                 tenures,

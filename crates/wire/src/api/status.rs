@@ -23,7 +23,7 @@ pub enum Role {
     Learner,
 }
 
-/// A problem of one server that needs an operator.
+/// A problem that needs a person.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Warning {
@@ -31,15 +31,37 @@ pub struct Warning {
     pub code: String,
     /// For people: what is wrong, and the way out.
     pub message: String,
+    /// What it is about, such as `set cache` or `node a`. Empty for the server that answers.
+    pub subject: String,
+    /// For people: who should act.
+    pub owner: String,
+    /// The way out, with which `message` ends. Empty if there is none.
+    pub remedy: String,
 }
 
 impl Warning {
-    /// A warning with this code and message.
+    /// The owner of all that concerns the servers.
+    pub const CLUSTER_OWNER: &str = "the cluster's operators";
+
+    /// A warning about a server. The way out follows the first semicolon of its message.
     pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
+        let message = message.into();
+        let remedy = message.split_once("; ").map_or("", |(_, remedy)| remedy);
         Self {
             code: code.into(),
-            message: message.into(),
+            subject: String::new(),
+            owner: Self::CLUSTER_OWNER.into(),
+            remedy: remedy.into(),
+            message,
         }
+    }
+
+    /// The message without the way out.
+    #[must_use]
+    pub fn summary(&self) -> &str {
+        let rest = self.message.strip_suffix(&self.remedy);
+        rest.and_then(|rest| rest.strip_suffix("; "))
+            .unwrap_or(&self.message)
     }
 }
 

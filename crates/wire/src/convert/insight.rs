@@ -7,6 +7,6 @@ use crate::proto;
 same_fields! {
     GetHistory <=> GetHistoryRequest { since_ms }
     HistoryDocument <=> GetHistoryReply { json }
-    ReplicaLag <=> ReplicaLag { node, role, lag }
-    ReportLag <=> ReportLagRequest { shard, replicas }
+    ReplicaLag <=> ReplicaLag { node, role, lag, address, warnings }
+    ReportLag <=> ReportLagRequest { shard, replicas, has_served_on }
 }

@@ -284,6 +284,11 @@ impl Convert<proto::NodeDown> for SessionDown {
             Some(Message::ReplicaDirective(it)) => {
                 Self::Replica(DirectiveSeq(it.seq), decode(it.order)?)
             }
+            Some(Message::KeptAlive(mut it)) if !it.deleted_groups.is_empty() => {
+                let groups = decode(std::mem::take(&mut it.deleted_groups))?;
+                let message = Some(Message::KeptAlive(it));
+                Self::Deleted(NodeDown::decode(proto::NodeDown { message })?, groups)
+            }
             Some(Message::Standing(it)) => Self::Standing {
                 directive_seq: DirectiveSeq(it.directive_seq),
                 tenures: decode(it.tenures)?,
@@ -304,6 +309,13 @@ impl Convert<proto::NodeDown> for SessionDown {
                 if let Some(Message::Opened(opened)) = &mut down.message {
                     opened.drift_ppm = Some(drift.ppm);
                     opened.node = node.map(String::from);
+                }
+                return down;
+            }
+            Self::Deleted(kept_alive, groups) => {
+                let mut down: proto::NodeDown = kept_alive.encode();
+                if let Some(Message::KeptAlive(kept_alive)) = &mut down.message {
+                    kept_alive.deleted_groups = groups.into_iter().map(String::from).collect();
                 }
                 return down;
             }

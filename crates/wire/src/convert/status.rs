@@ -10,7 +10,7 @@ same_variants!(Role, "role", [Follower, Candidate, Leader, Learner]);
 same_variants!(LearnerStanding, "standing", [Stays, Promoted, Spare]);
 
 same_fields! {
-    Warning <=> Warning { code, message }
+    Warning <=> Warning { code, message, subject, owner, remedy }
     ServerStatus <=> StatusReply {
         cluster = cluster_id, id, name, version, role, term, leader, commit, applied, last_index,
         revision, cluster_time_ms, feature_level, feature_level_allowed, feature_level_known,

@@ -228,6 +228,7 @@ impl Convert<proto::NodeDown> for NodeDown {
                 seq,
                 ttl_ms,
                 directive_seq,
+                ..
             }) => Self::KeptAlive {
                 seq,
                 ttl_ms,
@@ -293,6 +294,7 @@ impl Convert<proto::NodeDown> for NodeDown {
                 seq,
                 ttl_ms,
                 directive_seq: directive_seq.0,
+                deleted_groups: Vec::new(),
             }),
             Self::SessionGone => Message::SessionGone(proto::SessionGone {}),
             Self::Directive(message) => Message::Directive(message.encode()),

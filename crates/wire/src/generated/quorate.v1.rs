@@ -1408,7 +1408,7 @@ pub struct Opened {
     #[prost(string, optional, tag = "7")]
     pub node: ::core::option::Option<::prost::alloc::string::String>,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeptAlive {
     #[prost(uint64, tag = "1")]
     pub seq: u64,
@@ -1416,6 +1416,8 @@ pub struct KeptAlive {
     pub ttl_ms: u64,
     #[prost(uint64, tag = "3")]
     pub directive_seq: u64,
+    #[prost(string, repeated, tag = "4")]
+    pub deleted_groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SessionGone {}
@@ -2066,6 +2068,12 @@ pub struct Warning {
     pub code: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub remedy: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ContractRequest {}
@@ -2109,6 +2117,8 @@ pub struct ReportLagRequest {
     pub shard: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "2")]
     pub replicas: ::prost::alloc::vec::Vec<ReplicaLag>,
+    #[prost(bool, tag = "3")]
+    pub has_served_on: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplicaLag {
@@ -2118,6 +2128,10 @@ pub struct ReplicaLag {
     pub role: ::prost::alloc::string::String,
     #[prost(uint64, optional, tag = "3")]
     pub lag: ::core::option::Option<u64>,
+    #[prost(string, tag = "4")]
+    pub address: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "5")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

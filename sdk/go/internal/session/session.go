@@ -31,6 +31,8 @@ const (
 	// ReplicaStanding has all orders of a Standing, and comes before its events about tenures. It
 	// is empty until the servers have applied HostReplicas.
 	ReplicaStanding lease.Kind = "replica_standing"
+	// GroupDeleted has the group in its Key.
+	GroupDeleted lease.Kind = "group_deleted"
 )
 
 // Event is an event of package lease other than NeedResync, or one of the kinds above.
@@ -148,6 +150,10 @@ func (s *Session) receive(down *pb.NodeDown) (needsResync bool) {
 	defer s.mu.Unlock()
 	accepted := s.core.Receive(down)
 	switch message := down.Message.(type) {
+	case *pb.NodeDown_KeptAlive:
+		for _, group := range message.KeptAlive.GetDeletedGroups() {
+			s.emit(Event{Kind: GroupDeleted, Key: lease.Key{Group: group}})
+		}
 	case *pb.NodeDown_Directive:
 		s.mirror(lease.KeyOf(message.Directive.GetTenure()))
 	case *pb.NodeDown_Standing:

@@ -44,6 +44,8 @@ class Scheduler:
             health,
             self._schedule,
             self._on_standing,
+            self._contend_again,
+            self._on_accepted,
             self._on_refused,
             self._on_repeat,
         )
@@ -224,7 +226,7 @@ class Scheduler:
                 # The group may have been deleted, and a `Standing` does not say so.
                 self._contend_again(seat.group)
         elif not is_current and tenure in session.lease.held:
-            seat.term, seat.was_elected = Term(tenure), True
+            seat.term, seat.joined = Term(tenure), seat.contending or seat.joined
         elif event.kind is Kind.CONTINUE and seat.offer:
             log.warning(
                 "a handover of %r has ended before the work returned: see its --handover-deadline",
@@ -300,14 +302,21 @@ class Scheduler:
     def _on_repeat(self, entry: ContendEntry) -> None:
         self._contend_again(entry.group)
 
+    def _on_accepted(self, entry: ContendEntry) -> None:
+        if seat := self._seats.get(entry.group):
+            seat.joined, seat.is_orphaned = seat.contending or seat.joined, False
+
     def _on_refused(self, entry: ContendEntry, error: Error) -> None:
         seat = self._seats.get(entry.group)
         if not seat or not seat.campaign or seat.campaign._entry != entry:
             return
-        if error.code == "unknown-group":
-            if seat.was_elected:
-                seat.was_elected = False
-                log.warning("%r was deleted; creating it with the default settings", seat.group)
+        if error.code == "unknown-group" and seat.joined is seat.campaign:
+            # Creating it would drop the rules that it had.
+            if not seat.is_orphaned:
+                seat.is_orphaned = True
+                log.warning("%r was deleted; waiting until it is created again", seat.group)
+            asyncio.get_running_loop().call_later(_PAUSE, self._contend_again, seat.group)
+        elif error.code == "unknown-group":
             self._creator.add(seat.group, readiness=seat.campaign._ready is not None)
         elif error.code == "group-deleting" or self._owner.cluster.may_retry(error):
             asyncio.get_running_loop().call_later(_PAUSE, self._contend_again, seat.group)

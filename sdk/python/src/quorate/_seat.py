@@ -60,7 +60,10 @@ class Seat:
     is_paused: bool = False
     # The campaign's loop has not come to take its turn.
     is_absent: bool = False
-    was_elected: bool = False
+    # The campaign that has contended. For it, an unknown group was deleted.
+    joined: Campaign | None = None
+    # The group was deleted, and that was logged.
+    is_orphaned: bool = False
     # A turn has outlived its tenure, and that was logged.
     is_late: bool = False
 

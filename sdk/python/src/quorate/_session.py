@@ -36,6 +36,8 @@ class Owner:
     # The lease has had input, or a request was answered.
     on_change: Callable[[], None]
     on_standing: Callable[[], None]
+    on_deleted: Callable[[str], None]
+    on_accepted: Callable[[ContendEntry], None]
     on_refused: Callable[[ContendEntry, Error], None]
     # The entry was not at fault.
     on_repeat: Callable[[ContendEntry], None]
@@ -147,6 +149,8 @@ class Session:
             case "kept_alive":
                 self.lease.on_kept_alive(message.kept_alive)
                 self._on_answer(link, message.kept_alive.seq)
+                for group in message.kept_alive.deleted_groups:
+                    self._owner.on_deleted(group)
             case "standing":
                 for listed in message.standing.tenures:
                     # A successor has no token.
@@ -192,6 +196,10 @@ class Session:
         for item in done.refused:
             self._owner.on_refused(entries[item.position], error_of(item.error))
         if not done.HasField("error"):
+            refused = {item.position for item in done.refused}
+            for position, entry in enumerate(entries):
+                if position not in refused:
+                    self._owner.on_accepted(entry)
             return
         if len(entries) == 1:
             self._owner.on_refused(entries[0], error_of(done.error))

@@ -304,6 +304,7 @@ mod tests {
                 back_after_ms: Some(2_000),
                 was_unhealthy: false,
                 was_failing: false,
+                place: None,
                 has_agent: false,
             }));
             let hour = json!({ "keep_alives": { "15000": { "count": 99, "gap_ms_max": 4_000 } } });

@@ -24,10 +24,11 @@ pub(super) fn shortfall(
     let left = || voters().filter(|it| it.id != stopped);
     let lags = |it: &ServerMember| {
         let warning = server_lags(it.id, &it.name);
-        reported.iter().any(|it| it.1 == warning)
+        reported.iter().any(|it| it.1.message == warning.message)
     };
     let misses = |from: &ServerMember, to: &ServerMember| {
-        reported.contains(&(from.id, peer_unreachable(to.id, &to.name)))
+        let warning = peer_unreachable(to.id, &to.name);
+        (reported.iter()).any(|it| it.0 == from.id && it.1.message == warning.message)
     };
     let could_lead = |leader: &ServerMember| {
         let follows = |it: &&ServerMember| !(lags(it) || misses(leader, it) || misses(it, leader));

@@ -16,6 +16,7 @@ use quorate_agent::resp::{
 };
 use toml::{Table, Value};
 
+use super::waivers::Waivers;
 use crate::exit::Failure;
 use crate::{input, output};
 use conf::{Monitored, SentinelFile};
@@ -36,6 +37,8 @@ pub(super) struct ImportArgs {
     /// This host's Redis, as `SET=HOST:PORT`, where the file does not show which it is.
     #[arg(long, value_name = "SET=ADDRESS", value_parser = input::pairs)]
     pub(super) redis: Vec<input::List<(String, String)>>,
+    #[command(flatten)]
+    pub(super) waivers: Waivers,
 }
 
 pub(super) struct Imported {
@@ -118,7 +121,7 @@ fn redis_table(file: &SentinelFile, set: &Monitored) -> Table {
     redis
 }
 
-fn database_table(file: &SentinelFile, set: &Monitored, address: &str) -> Table {
+fn database_table(file: &SentinelFile, set: &Monitored, address: &str, waivers: Waivers) -> Table {
     let wanted = set.option("sentinel down-after-milliseconds");
     let wanted_ms = wanted.map_or(TTL_DEFAULT_MS, |ms| ms.parse().expect("it was checked"));
     let ttl_ms = wanted_ms.clamp(TTL_MIN_MS, TTL_MAX_MS);
@@ -129,6 +132,7 @@ fn database_table(file: &SentinelFile, set: &Monitored, address: &str) -> Table 
     }
     let mut redis = redis_table(file, set);
     redis.insert("address".into(), address.into());
+    waivers.write_to(&mut redis);
     let mut database = table([("ttl", Some(&format!("{ttl_ms}ms")))]);
     database.insert("redis".into(), redis.into());
     if let Some(script) = set.option("sentinel client-reconfig-script") {
@@ -238,7 +242,8 @@ impl ImportArgs {
             let known = [&set.primary].into_iter().chain(&set.replicas);
             instances.extend(known.chain(replicas.iter().flatten()).cloned());
             let address = self.own_address(name, set, replicas.as_deref().unwrap_or_default())?;
-            databases.insert(name.clone(), database_table(&file, set, &address).into());
+            let database = database_table(&file, set, &address, self.waivers);
+            databases.insert(name.clone(), database.into());
             notes.extend(
                 replicas.map(|all| self.next_steps(name, &set.primary, &address, all.len())),
             );

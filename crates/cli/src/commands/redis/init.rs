@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_agent::resp::split_address;
@@ -9,14 +10,16 @@ use quorate_server::config::{CLIENT_PORT, PEER_PORT};
 use toml::{Table, Value};
 
 use super::import::{ImportArgs, Imported};
+use super::waivers::Waivers;
 use crate::context::Context;
 use crate::exit::{Code, Failure};
 use crate::files::{self, PRIVATE};
-use crate::host::{DEFAULT_FILE, HostsFile};
+use crate::host::{DEFAULT_FILE, HostsFile, is_local};
 use crate::input::{self, List};
 use crate::output;
 
 const REDIS_PORT: u16 = 6379;
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 const HEADER: &str = "\
 # For `quorate redis run`, the same on every host. Keep it private: whoever has it controls the set.
@@ -59,6 +62,8 @@ pub(super) struct InitArgs {
     /// The file to write.
     #[arg(long, value_name = "FILE", default_value = DEFAULT_FILE)]
     config: PathBuf,
+    #[command(flatten)]
+    waivers: Waivers,
 }
 
 /// The parts of the file that come from flags, or from Sentinel.
@@ -117,11 +122,12 @@ fn for_all_hosts(imported: Imported) -> anyhow::Result<Settings> {
 }
 
 impl InitArgs {
-    fn import(path: &Path) -> anyhow::Result<Settings> {
+    fn import(&self, path: &Path) -> anyhow::Result<Settings> {
         let import = ImportArgs {
             file: path.to_owned(),
             node: "host".into(),
             redis: Vec::new(),
+            waivers: self.waivers,
         };
         let imported = import.import().map_err(anyhow::Error::from);
         let settings = imported.and_then(for_all_hosts);
@@ -134,10 +140,11 @@ impl InitArgs {
 
     fn settings(&self) -> anyhow::Result<Settings> {
         if let Some(path) = &self.from_sentinel {
-            return Self::import(path);
+            return self.import(path);
         }
         let set = self.set.clone().expect("clap requires one of them");
-        let redis = port_table(self.redis_port, self.redis_password.as_ref());
+        let mut redis = port_table(self.redis_port, self.redis_password.as_ref());
+        self.waivers.write_to(&mut redis);
         // On another port, that unit is likely to be another instance's.
         let mut database = match self.redis_port {
             REDIS_PORT => toml::toml! {
@@ -172,7 +179,26 @@ impl InitArgs {
         without
     }
 
-    pub(super) fn run(&self, context: &Context) -> anyhow::Result<u8> {
+    /// Checks this host's Redis, if it answers. `quorate redis run` checks those of all hosts.
+    async fn check_strength(&self, file: &HostsFile) -> anyhow::Result<()> {
+        for host in file.redis_hosts().filter(|host| is_local(host)) {
+            for set in file.databases.keys() {
+                let (address, login) = (file.redis_address(set, host), file.redis_login(set)?);
+                let asked = self.waivers.lack_of(&address, &login);
+                if let Ok(Ok(Some(lack))) = tokio::time::timeout(ASK_TIMEOUT, asked).await {
+                    let mut parts = lack.split("; ");
+                    let [risk, remedy] = [(); 2].map(|()| parts.next().unwrap_or_default());
+                    let message = format!("Redis at {address} cannot keep the guarantee: {risk}");
+                    let hint =
+                        format!("{remedy}; or ask for less by --durability or --without-fence");
+                    return Err(Failure::new(Code::Failed, message).with_hint(hint).into());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn run(&self, context: &Context) -> anyhow::Result<u8> {
         let path = self.config.display();
         if self.config.exists() {
             let hint = "all hosts need the same file: copy this one, or delete it to begin anew";
@@ -204,6 +230,7 @@ impl InitArgs {
         file.check().and(reach).map_err(|why| {
             Failure::usage(why).with_hint("--hosts names the hosts; --help lists the ports")
         })?;
+        self.check_strength(&file).await?;
         let text = HEADER.to_owned() + &toml::to_string(&file)?;
         files::write(&self.config, text.as_bytes(), PRIVATE).map_err(|failure| {
             failure.with_hint("run it as root, or name another file by --config")

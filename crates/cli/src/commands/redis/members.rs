@@ -5,6 +5,7 @@ use std::time::Instant;
 use quorate_client::api::AgentDetail;
 use quorate_client::{NodeName, ReplicaStatus};
 
+use super::checks::check_strength;
 use super::{
     LOOK_INTERVAL, NodeArgs, Set, check_agent, check_not_paused, is_healthy, is_member, sized,
 };
@@ -45,7 +46,9 @@ async fn resize(
     check_not_paused(&set, &client).await?;
     let replicas = set.replicas(&client).await?;
     if is_added {
-        check_agent(&set.agents(&client).await?, &node)?;
+        let agents = set.agents(&client).await?;
+        check_agent(&agents, &node)?;
+        check_strength(agents.iter().filter(|agent| agent.view.node == node))?;
     } else if replicas.iter().all(|(it, _)| *it != node) {
         let message = format!("`{}` has no replica on `{node}`", set.name);
         return Err(Failure::new(Code::NotFound, message).into());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
-use quorate_client::api::{AgentDetail, ServerMember};
+use quorate_client::api::{AgentDetail, ServerMember, Warning};
 use quorate_client::{Client, DataPosition, NodeHealth, NodeName, ReplicaStatus};
 use quorate_failover::Status;
 use quorate_server::peer_unreachable;
@@ -46,6 +46,12 @@ struct Report {
     /// Whether its primary would go on taking writes without any agent.
     outlasts_agents: bool,
     warnings: Vec<String>,
+    /// The set's part of the servers' list of problems.
+    #[serde(skip)]
+    listed: Vec<Warning>,
+    /// Advice about `WAIT` and the fence does not fit other databases.
+    #[serde(skip)]
+    is_redis: bool,
 }
 
 #[derive(Serialize)]
@@ -63,6 +69,7 @@ impl Report {
         problems.extend(self.warnings.iter().cloned());
         let paused = "it is paused, so a primary that fails is not replaced";
         problems.extend(self.is_paused.then(|| paused.to_owned()));
+        problems.extend(self.listed.iter().map(|warning| warning.message.clone()));
         if let Some(primary) = with_role("primary") {
             let (name, count) = (&set.name, self.replicas.len());
             let summary = format!(
@@ -118,10 +125,12 @@ fn reported_problem(node: &NodeName, agents: &[AgentDetail]) -> Option<String> {
 }
 
 /// Under `redis run` each host has a server too, which counts in elections until it is removed.
-async fn missing_servers(client: &Client) -> anyhow::Result<Vec<String>> {
-    let (status, warnings) = (client.status().await?, client.warnings().await?);
-    let is_missing =
-        |member: &&ServerMember| warnings.contains(&peer_unreachable(member.id, &member.name));
+async fn missing_servers(client: &Client, warnings: &[Warning]) -> anyhow::Result<Vec<String>> {
+    let status = client.status().await?;
+    let is_missing = |member: &&ServerMember| {
+        let message = peer_unreachable(member.id, &member.name).message;
+        warnings.iter().any(|warning| warning.message == message)
+    };
     let warning = |ServerMember { name, .. }: &ServerMember| {
         format!(
             "host {name} is out of reach, and a failover needs most hosts; if it is gone for good, run `quorate member remove {name}`"
@@ -207,8 +216,12 @@ impl StatusArgs {
             .cloned();
         let end = primary.as_ref().and_then(|it| it.position);
         let agents = set.agents(&client).await?;
-        let of_agent = |it: &Status| Some(format!("{}: {}", it.node, it.warning.as_ref()?));
-        let of_agents = Vec::from_iter(answers.iter().flatten().filter_map(of_agent));
+        let of_agents = answers.iter().flatten().flat_map(|status| {
+            let warnings = status.warning.iter().chain(&status.weakness);
+            warnings.map(|warning| format!("{}: {warning}", status.node))
+        });
+        let of_agents = Vec::from_iter(of_agents);
+        let is_redis = (answers.iter().flatten()).any(|status| status.server_id.is_some());
         let rows = nodes
             .into_iter()
             .zip(answers)
@@ -227,12 +240,19 @@ impl StatusArgs {
                 set.name
             )
         });
+        let mut listed = client.warnings().await?;
         let of_servers = match context.is_on_host {
-            true => missing_servers(&client).await?,
+            true => missing_servers(&client, &listed).await?,
             false => Vec::new(),
         };
         let serving = primary.as_ref().and_then(|it| it.serving.as_ref());
+        // It has the pause and the agents' warnings at first hand.
+        let subject = format!("set {}", set.name);
+        listed
+            .retain(|warning| warning.subject == subject && !warning.code.starts_with("database_"));
         let report = Report {
+            listed,
+            is_redis,
             outlasts_agents: serving.is_some_and(|serving| serving.outlasts_agents),
             warnings: [
                 Vec::from_iter(of_choice),
@@ -277,11 +297,12 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
         .column("FENCE", |row| or_dash(row.has_fence.map(yes_or_no)))
         .column("PROBLEM", |row| or_dash(row.problem.as_ref()))
         .print()?;
-    output::paragraph(format!(
-        "no failover loses a write that `WAIT {}` has confirmed",
-        report.wait_replicas
-    ))?;
-    if report.replicas.iter().any(|row| row.role == "primary") {
+    let count = report.wait_replicas;
+    output::paragraph(match report.is_redis {
+        true => format!("no failover loses a write that `WAIT {count}` has confirmed"),
+        false => format!("no failover loses a write that {count} of the replicas have confirmed"),
+    })?;
+    if report.is_redis && report.replicas.iter().any(|row| row.role == "primary") {
         output::line(match report.outlasts_agents {
             true => "writes go on if all agents stop",
             false => {
@@ -301,7 +322,8 @@ fn print(set: &Set, report: &Report) -> anyhow::Result<()> {
             set.name
         ))?;
     }
-    if report.replicas.iter().any(|it| it.has_fence == Some(false)) {
+    output::lines(report.listed.iter().map(|warning| &warning.message))?;
+    if report.is_redis && report.replicas.iter().any(|it| it.has_fence == Some(false)) {
         output::line(
             "without the fence, a primary goes on taking writes beside its successor while its agent is dead or frozen, and for a moment \
              after it was frozen itself; they are lost. If it restarts without `replicaof 127.0.0.1 0`, its replicas may copy its empty data. \

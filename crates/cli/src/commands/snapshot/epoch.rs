@@ -13,6 +13,7 @@ use quorate_types::{ClusterEpoch, ClusterIdentity, OrNone};
 
 use crate::commands::status::ASK_MAX;
 use crate::context::Context;
+use crate::exit::Failure;
 use crate::output;
 
 /// Lists the restores from the snapshots in its folder, as lines of `IDENTITY EPOCH UNIX-TIME
@@ -39,12 +40,13 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// The epoch to use, and what to tell the operator once it is used.
+    /// The epoch to use, and what to tell the operator once it is used. Without evidence of
+    /// the last epoch, only the operator can know it.
     pub(super) async fn choose(
         &self,
         context: &Context,
         given: Option<ClusterEpoch>,
-    ) -> (ClusterEpoch, Option<String>) {
+    ) -> Result<(ClusterEpoch, Option<String>), Failure> {
         let mut found = self.of_servers(context).await;
         let fellows = found.iter().filter(|it| it.is_shared);
         let running = fellows.map(|it| it.lowest_unused).max();
@@ -73,11 +75,15 @@ impl Search<'_> {
                 "warning: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members. {if_restored}",
                 it.reason
             )),
-            None => Some(format!(
-                "warning: cannot find out whether the cluster was restored since this snapshot, and assumed that it was not. {if_restored}"
-            )),
+            None => {
+                let message = "restore: nothing here shows whether the cluster was restored since this snapshot, and a repeated epoch repeats fencing tokens";
+                let hint = format!(
+                    "nothing was done; give all members --epoch {next} if it was not, or else a number above its last epoch (see docs/guides/snapshots.md#the-epoch)"
+                );
+                return Err(Failure::usage(message).with_hint(hint));
+            }
         };
-        (epoch, remark)
+        Ok((epoch, remark))
     }
 
     /// Asks the new members' addresses, and the endpoints that the operator has named.

@@ -1,30 +1,14 @@
 //! The verdict of `quorate status`.
 
-use quorate_client::api::{GroupView, QuorumShape, Role, ServerMember, ServerStatus};
-use quorate_client::{Client, ErrorKind};
+use quorate_client::ErrorKind;
+use quorate_client::api::{QuorumShape, ServerMember, ServerStatus, Warning};
 use quorate_server::peer_unreachable;
-use quorate_types::Cause;
 
-use super::{ASK_MAX, Asked, CERTIFICATE_DAYS, best, kept_by_witnesses, name, statuses};
+use super::{
+    ASK_MAX, Asked, CERTIFICATE_DAYS, best, cluster_warnings, kept_by_witnesses, name, statuses,
+};
 use crate::context::Context;
-use crate::output::{self, counted};
 use crate::verdict::Verdict;
-
-/// How the codes of warnings begin that are not about the server that reports them.
-const OF_CLUSTER: [&str; 12] = [
-    "agents_",
-    "alarm",
-    "degraded",
-    "divergences_",
-    "leader_failed",
-    "mode_",
-    "nodes_",
-    "operations_",
-    "primary_down",
-    "restore_",
-    "set_",
-    "shards_",
-];
 
 /// `servers` has at least one answer.
 pub(super) async fn judge(
@@ -41,7 +25,8 @@ pub(super) async fn judge(
     );
     let mut problems = of_silence(servers, &silent, only_endpoints);
     problems.extend(servers.iter().flat_map(|server| of_server(server, &silent)));
-    problems.extend(of_members(best));
+    problems.extend(kept_by_witnesses(best));
+    problems.extend(cluster_warnings(servers).map(|warning| warning.message.clone()));
 
     let Some(leader) = best.leader else {
         return Ok(Verdict::unavailable(
@@ -82,25 +67,11 @@ pub(super) async fn judge(
     let groups: u64 = best.groups.iter().map(|(_, count)| count).sum();
     let led = best.groups.iter().filter(|(phase, _)| phase.is_believed());
     let led: u64 = led.map(|(_, count)| count).sum();
-    if led < groups {
-        let unchecked = || {
-            Some(format!(
-                "{} of {groups} groups have no leader",
-                groups - led
-            ))
-        };
-        let found = tokio::time::timeout(limit, of_groups(&client)).await;
-        let found = found.ok().and_then(Result::ok).unwrap_or_else(unchecked);
-        problems.splice(0..0, found);
-    }
     let (answers, members) = (statuses(servers).count(), best.members.len());
-    let mut summary = format!(
+    let summary = format!(
         "{answers} of {members} servers answer, {} leads, and {led} of {groups} groups have a leader",
         name(best, leader)
     );
-    if best.role != Role::Leader {
-        summary += "; only the leading server reports on shards and operations, and was not asked";
-    }
     Ok(Verdict::of(summary, problems))
 }
 
@@ -135,29 +106,12 @@ fn of_server(server: &Asked, silent: &[&ServerMember]) -> Vec<String> {
             .iter()
             .map(|member| peer_unreachable(member.id, &member.name)),
     );
-    let warnings = server
-        .warnings
-        .iter()
-        .filter(|warning| !repeated.contains(warning));
+    let is_repeated = |warning: &Warning| (repeated.iter()).any(|it| it.message == warning.message);
+    let warnings = (server.own_warnings()).filter(|warning| !is_repeated(warning));
     let named = |problem: &str| format!("server {} ({}): {problem}", status.id, status.name);
-    let warnings = warnings.map(|warning| {
-        match OF_CLUSTER
-            .iter()
-            .any(|start| warning.code.starts_with(start))
-        {
-            true => warning.message.clone(),
-            false => named(&warning.message),
-        }
-    });
+    let warnings = warnings.map(|warning| named(&warning.message));
     let own = own.iter().flatten().map(|problem| named(problem));
     own.chain(warnings).collect()
-}
-
-fn of_members(best: &ServerStatus) -> impl Iterator<Item = String> {
-    let drained = best.members.iter().filter(|member| member.drained);
-    let drained =
-        drained.map(|member| format!("server {} ({}) is drained", member.id, member.name));
-    kept_by_witnesses(best).into_iter().chain(drained)
 }
 
 /// False if stalled disks leave too few voters to commit. Reads may still succeed then.
@@ -174,29 +128,4 @@ fn have_enough_disks(best: &ServerStatus, servers: &[Asked], silent: &[&ServerMe
     };
     let working = voters().filter(|voter| !is_stalled(voter) && !silent.contains(voter));
     !voters().any(is_stalled) || working.count() >= needed
-}
-
-/// Names the groups that lack a leader and should have one.
-async fn of_groups(client: &Client) -> Result<Option<String>, quorate_client::Error> {
-    let groups = client.list_all_groups("").await?.groups;
-    let names = groups.iter().filter(|group| lacks_leader(group));
-    let names = Vec::from_iter(names.map(|group| &group.state.name));
-    Ok(names.first().map(|first| {
-        format!(
-            "no leader in {}: {}; see `quorate why {first}`",
-            counted(names.len(), "group"),
-            output::some_of(&names, names.len())
-        )
-    }))
-}
-
-/// A group that nobody contends in is idle, unless its last leader failed. The servers warn of
-/// databases, which may serve without a leader.
-fn lacks_leader(group: &GroupView) -> bool {
-    let has_failed = matches!(
-        group.state.vacancy,
-        Some(Cause::Expired | Cause::WaitedOut | Cause::Overdue | Cause::Failed | Cause::Deposed)
-    );
-    let is_exempt = group.deleting || group.options.first_primary.is_some();
-    !group.state.phase.is_believed() && !is_exempt && (group.contenders > 0 || has_failed)
 }

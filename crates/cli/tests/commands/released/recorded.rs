@@ -75,7 +75,7 @@ fn a_backup_of_each_release_is_restored() {
         let fixture = Fixture::new(release, None);
         fs::remove_dir_all(fixture.path("data")).unwrap();
         let mut restore = quorate();
-        restore.args(["snapshot", "restore", "--ttl-longest", "1s"]);
+        restore.args(["snapshot", "restore", "--epoch=1", "--ttl-longest", "1s"]);
         restore.arg(fixture.path("backup.snap"));
         let server = fixture.server();
         let flags = server.get_args().skip_while(|word| *word != "server");

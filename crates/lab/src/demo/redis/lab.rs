@@ -196,7 +196,7 @@ impl Lab {
             Manager::Quorate => format!(
                 "node = 'n{at}'\nstate_dir = '.'\n\
                  sentinel = {{ listen = '127.0.0.1:{direct}', announce = '127.0.0.1:{public}' }}\n\
-                 databases.{SET} = {{ ttl = '{TTL_MS}ms', merge_rules = 'rules.toml', redis.address = '127.0.0.1:{}' }}\n",
+                 databases.{SET} = {{ ttl = '{TTL_MS}ms', merge_rules = 'rules.toml', redis.durability = 'cache', redis.address = '127.0.0.1:{}' }}\n",
                 redis.direct
             ),
             // The default of three minutes would keep a split vote from being repeated.

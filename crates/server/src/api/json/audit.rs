@@ -6,8 +6,9 @@ use quorate_record::{Item, Subject};
 use quorate_storage::RecordReader;
 use quorate_types::{GroupName, NodeName};
 use quorate_wire::api::ApiError;
-use serde_json::json;
+use serde::Serialize;
 
+use super::commands::Commands;
 use super::{Answer, Ask, Page, parse};
 use crate::audit_lines::{Line, lines};
 
@@ -17,6 +18,15 @@ const SEARCH_TIME: Duration = Duration::from_millis(250);
 
 /// The number of an item, and of a line in it.
 type Cursor = (u64, usize);
+
+#[derive(Serialize)]
+pub(super) struct AuditPage {
+    #[serde(flatten)]
+    page: Page<Line>,
+    is_on: bool,
+    first_kept: u64,
+    commands: Commands,
+}
 
 fn parse_cursor(text: &str) -> Result<Cursor, &'static str> {
     let parts = text
@@ -40,13 +50,13 @@ impl Ask {
         let query = &self.query;
         subjects.iter().all(|it| line.is_about(it))
             && line.facts.kind.starts_with(&query.kind)
-            && (query.q.is_empty()
+            && (self.search.is_empty()
                 || (line.trace.as_ref())
-                    .is_some_and(|it| query.q.len() >= 8 && it.starts_with(&query.q))
-                || line.text().contains(&query.q))
+                    .is_some_and(|it| self.search.len() >= 8 && it.starts_with(&self.search))
+                || self.finds([&*line.text(), &line.by, line.facts.kind]))
     }
 
-    fn search(&self, reader: &RecordReader, kept: u64, before: Cursor) -> Result<Page, ApiError> {
+    fn search(&self, reader: &RecordReader, kept: u64, before: Cursor) -> Answer<Page<Line>> {
         let (mut page, subjects, began) = (self.empty_page(), self.subjects()?, Instant::now());
         let (firsts, names) = (
             reader.folder.firsts(),
@@ -91,15 +101,17 @@ impl Ask {
         Ok(Page { next: None, ..page })
     }
 
-    pub(super) async fn audit(&self) -> Answer {
+    pub(super) async fn audit(&self) -> Answer<AuditPage> {
         self.allow("")?;
         let state = &self.version.state;
         let before = parse("after", &self.query.after, parse_cursor)?.unwrap_or((u64::MAX, 0));
         let reader = self.api.audit_reader(state).await?;
         let kept = reader.first_kept(self.api.audit.expired_before(state));
-        let mut page = json!(self.search(&reader, kept, before)?);
-        (page["is_on"], page["first_kept"]) = (json!(state.record().is_recorded()), json!(kept));
-        page["commands"] = json!(self.audit_commands());
-        Ok(page)
+        Ok(AuditPage {
+            page: self.search(&reader, kept, before)?,
+            is_on: state.record().is_recorded(),
+            first_kept: kept,
+            commands: self.audit_commands(),
+        })
     }
 }

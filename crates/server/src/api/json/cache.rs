@@ -97,7 +97,7 @@ impl Cache {
     pub(super) async fn answer(
         self: &Arc<Self>,
         key: String,
-        compute: impl AsyncFnOnce() -> Answer + Send + 'static,
+        compute: impl AsyncFnOnce() -> Answer<Value> + Send + 'static,
     ) -> Result<String, ApiError> {
         if let Some(found) = self.find(&key) {
             return Ok(found);

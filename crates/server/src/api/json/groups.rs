@@ -1,13 +1,19 @@
 //! Groups, and the leaders of one.
 
-use quorate_coord::Group;
-use quorate_types::{Action, GroupName, Phase};
-use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
-use super::outages::{Seen, newest_rows};
-use super::{Answer, Ask, parse};
+use quorate_coord::Group;
+use quorate_types::{Action, Cause, FencingToken, GroupName, NodeName, Phase, TenureNumber};
+use quorate_wire::api::Explanation;
+use serde::Serialize;
+
+use super::commands::Commands;
+use super::outages::{OutageRow, newest_rows};
+use super::timeline::{Leader, leaders_of};
+use super::{Answer, Ask, Page, parse};
 use crate::api::{explain, no_group};
-use crate::history::interruptions::{has_ended, interrupted};
+use crate::history::interruptions::{interrupted, left_by_a_crash};
+use crate::problems::lacks_leader;
 
 const CONTENDERS_MAX: usize = 200;
 
@@ -23,17 +29,46 @@ fn with_pauses<T>(groups: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     })
 }
 
-pub(super) fn row(group: &Group) -> Value {
+#[derive(Serialize)]
+pub(super) struct GroupRow {
+    name: GroupName,
+    phase: Phase,
+    leader: Option<NodeName>,
+    tenure: TenureNumber,
+    token: FencingToken,
+    vacancy: Option<Cause>,
+    contenders: usize,
+}
+
+#[derive(Serialize)]
+pub(super) struct GroupList {
+    #[serde(flatten)]
+    page: Page<GroupRow>,
+    /// How many match, on all pages.
+    total: usize,
+}
+
+#[derive(Serialize)]
+pub(super) struct GroupPage {
+    group: GroupRow,
+    why: Explanation,
+    leaders: Vec<Leader>,
+    now_ms: u64,
+    outages: Vec<OutageRow>,
+    commands: Commands,
+}
+
+pub(super) fn row(group: &Group) -> GroupRow {
     let state = crate::publish::deltas::group_state(group);
-    json!({
-        "name": state.name,
-        "phase": state.phase,
-        "leader": state.leader(),
-        "tenure": state.tenure,
-        "token": state.token,
-        "vacancy": state.vacancy,
-        "contenders": group.contenders.len(),
-    })
+    GroupRow {
+        leader: state.leader().cloned(),
+        name: state.name,
+        phase: state.phase,
+        tenure: state.tenure,
+        token: state.token,
+        vacancy: state.vacancy,
+        contenders: group.contenders.len(),
+    }
 }
 
 impl Ask {
@@ -53,30 +88,38 @@ impl Ask {
         prefixes
     }
 
-    pub(super) fn groups(&self) -> Answer {
+    pub(super) fn groups(&self) -> Answer<GroupList> {
         let (state, query) = (&self.version.state, &self.query);
         let (after, prefixes) = (
             parse("after", &query.after, GroupName::new)?,
             self.visible_prefixes(&query.prefix),
         );
-        let is_of_node = |it: &Group| {
-            it.tenure
-                .as_ref()
-                .and_then(|it| it.node.as_ref())
-                .is_some_and(|it| it.as_str() == query.node)
+        let crashed = BTreeSet::from_iter(left_by_a_crash(state).map(|group| &group.key.name));
+        let is_wanted = |group: &&Group| {
+            let (name, tenure) = (&group.key.name, group.tenure.as_ref());
+            let node = tenure.and_then(|tenure| tenure.node.as_ref());
+            let node = node.map_or("", NodeName::as_str);
+            (!query.troubled || lacks_leader(group) || crashed.contains(name))
+                && (query.node.is_empty() || node == query.node.trim())
+                && self.finds([name.as_str(), group.phase.name(), node])
         };
-        let all = prefixes
-            .iter()
-            .flat_map(|it| state.groups().after(it, after.as_ref()));
-        let found = with_pauses(all).filter(|it| {
-            !(query.troubled && it.phase.is_believed())
-                && (query.node.is_empty() || is_of_node(it))
-                && it.key.name.as_str().contains(&query.q)
-        });
-        Ok(self.page(found.map(|it| (&it.key.name, row(it)))))
+        let found = |after| {
+            let all = (prefixes.iter()).flat_map(move |it| state.groups().after(it, after));
+            with_pauses(all).filter(is_wanted)
+        };
+        let is_all =
+            prefixes == [""] && !query.troubled && query.node.is_empty() && self.search.is_empty();
+        Ok(GroupList {
+            page: self.page(found(after.as_ref()).map(|group| (&group.key.name, row(group)))),
+            total: if is_all {
+                state.groups().count()
+            } else {
+                found(None).count()
+            },
+        })
     }
 
-    pub(super) fn group(&self) -> Answer {
+    pub(super) fn group(&self) -> Answer<GroupPage> {
         let name = self.name(GroupName::new)?;
         self.allow(name.as_str())?;
         let found = self.version.state.group(&name).zip(explain::explain(
@@ -89,37 +132,18 @@ impl Ask {
         let now_ms = crate::clock::wall().0;
         let date = |at| self.api.history.unix_ms(&self.version, at, now_ms);
         let outages = self.outages_where(|outage| interrupted(outage, group, date).is_some());
-        let past = group.history.iter().filter_map(|it| {
-            let (began_ms, cause) = (date(it.activated_at?), it.revoked_for.unwrap_or(it.cause));
-            let seen = (outages.iter()).find(|seen| has_ended(&seen.outage, it, date));
-            // The leader had stopped before the servers knew.
-            let stopped_ms = seen.map(|seen| {
-                let outage = &seen.outage;
-                outage.began_ms.0 + outage.servers_down_ms.saturating_sub(outage.length_ms())
-            });
-            let ended_ms = date(it.ended_at).min(stopped_ms.unwrap_or(u64::MAX));
-            Some(json!({
-                "node": it.node, "tenure": it.number, "token": it.token,
-                "began_ms": began_ms, "ended_ms": ended_ms.max(began_ms), "cause": cause,
-                "was_waited_out": it.revoked_for.is_some(), "outage": seen.map(Seen::row),
-            }))
-        });
-        let current = group.tenure.as_ref().and_then(|it| {
-            Some(json!({
-                "node": it.node, "tenure": it.number, "token": it.token,
-                "began_ms": date(it.activated_at?), "ended_ms": null, "cause": it.revoked_for,
-            }))
-        });
-        let leaders = Vec::from_iter(past.chain(current));
         let commands = [
             self.can_hand_over(&name).then_some("group transfer"),
             // Without `--yes` it only looks.
             (group.phase == Phase::Polling).then_some("accept-loss"),
         ];
-        Ok(json!({
-            "group": row(group), "why": why, "leaders": leaders, "now_ms": now_ms,
-            "outages": newest_rows(&outages),
-            "commands": Vec::from_iter(commands.into_iter().flatten()),
-        }))
+        Ok(GroupPage {
+            group: row(group),
+            why,
+            leaders: leaders_of(group, &outages, date),
+            now_ms,
+            outages: newest_rows(&outages),
+            commands: commands.into_iter().flatten().collect(),
+        })
     }
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use quorate_coord::Group;
 use quorate_types::{Outage, SessionId};
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use super::{Answer, Ask};
+use super::{Answer, Ask, Page};
+use crate::history::Minute;
 use crate::history::interruptions::{interrupted, led_again_at};
 
 /// The most outages on the page of something else.
@@ -24,22 +25,36 @@ pub(super) struct Seen {
     has_groups: bool,
 }
 
+#[derive(Serialize)]
+pub(super) struct OutageRow {
+    #[serde(flatten)]
+    outage: Arc<Outage>,
+    what: String,
+    length_ms: u64,
+    is_ongoing: bool,
+}
+
 impl Seen {
-    pub(super) fn row(&self) -> Value {
-        let mut row = json!(self.outage);
-        let what = quorate_text::describe_outage(&self.outage);
-        row["what"] = match what.split_once("; ") {
-            Some((cause, _)) if !self.has_groups => json!(cause),
-            _ => json!(what),
-        };
-        row["length_ms"] = json!(self.outage.length_ms());
-        row["is_ongoing"] = json!(self.is_open && self.outage.groups_unled > 0);
-        row
+    pub(super) fn row(&self) -> OutageRow {
+        let mut what = quorate_text::describe_outage(&self.outage);
+        if let Some(end) = what.find("; ").filter(|_| !self.has_groups) {
+            what.truncate(end);
+        }
+        OutageRow {
+            outage: Arc::clone(&self.outage),
+            what,
+            length_ms: self.outage.length_ms(),
+            is_ongoing: self.is_ongoing(),
+        }
+    }
+
+    pub(super) fn is_ongoing(&self) -> bool {
+        self.is_open && self.outage.groups_unled > 0
     }
 }
 
 /// The rows of the first few.
-pub(super) fn newest_rows<'a>(outages: impl IntoIterator<Item = &'a Seen>) -> Vec<Value> {
+pub(super) fn newest_rows<'a>(outages: impl IntoIterator<Item = &'a Seen>) -> Vec<OutageRow> {
     outages.into_iter().take(SHOWN_MAX).map(Seen::row).collect()
 }
 
@@ -128,21 +143,25 @@ impl Ask {
         part.groups > 0 || !seen.has_groups
     }
 
-    pub(super) fn last_hour(&self, outages: &[Seen]) -> Value {
+    pub(super) fn last_hour(&self, outages: &[Seen]) -> Vec<Minute> {
         let outages = outages
             .iter()
             .map(|seen| Arc::clone(&seen.outage))
             .collect();
         let (api, now_ms) = (&self.api, crate::clock::wall().0);
-        json!(api.history.last_hour(&api.replica.metrics, outages, now_ms))
+        api.history.last_hour(&api.replica.metrics, outages, now_ms)
     }
 
-    pub(super) fn outages(&self) -> Answer {
+    pub(super) fn outages(&self) -> Answer<Page<OutageRow>> {
         let (all, after) = (self.all_outages(), self.after_number()?);
         let rows = (0..).zip(&all).filter(|(place, _)| Some(*place) > after);
         let rows = rows.map(|(place, seen)| (place, seen.row()));
-        let text = &self.query.q;
-        let is_wanted = |row: &Value| row["what"].as_str().is_some_and(|what| what.contains(text));
+        let is_wanted = |OutageRow { outage, what, .. }: &OutageRow| {
+            let trace = outage.trace.to_string();
+            let names = (outage.tenures.iter().map(|(group, _)| group.as_str()))
+                .chain(outage.node.iter().map(|node| node.as_str()));
+            self.finds([what, outage.cause.name(), &trace].into_iter().chain(names))
+        };
         Ok(self.page(rows.filter(|(_, row)| is_wanted(row))))
     }
 }

@@ -2,16 +2,47 @@
 
 use futures_util::future::join_all;
 use quorate_replica::Status;
-use quorate_types::{Action, OutageCause, ReplicaId};
+use quorate_types::{Action, OutageCause, ReplicaId, Term};
 use quorate_wire::api::{ApiError, ServerMember};
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use super::outages::newest_rows;
+use super::commands::Commands;
+use super::outages::{OutageRow, newest_rows};
 use super::{Answer, Ask};
 use crate::api::members;
+use crate::history::{Happening, Minute};
 use crate::warnings::links::SILENCE_MAX;
 
 const HISTORY_MAX: usize = 50;
+
+#[derive(Serialize)]
+pub(super) struct ServerRow {
+    id: ReplicaId,
+    pub(super) name: String,
+    address: String,
+    region: String,
+    role: &'static str,
+    pub(super) is_up: bool,
+    is_drained: bool,
+    round_trip_us: Option<u64>,
+    health: &'static str,
+    problems: Vec<String>,
+}
+
+#[derive(Serialize)]
+pub(super) struct ServerList {
+    servers: Vec<ServerRow>,
+    term: Term,
+}
+
+#[derive(Serialize)]
+pub(super) struct ServerPage {
+    server: ServerRow,
+    history: Vec<Happening>,
+    outages: Vec<OutageRow>,
+    last_hour: Option<Vec<Minute>>,
+    commands: Commands,
+}
 
 impl Ask {
     /// A leader hears all members anyway. Any other server asks them.
@@ -44,7 +75,7 @@ impl Ask {
         own.chain(warnings.map(|warning| warning.message)).collect()
     }
 
-    async fn server_row(&self, status: &Status, member: &ServerMember) -> Value {
+    async fn server_row(&self, status: &Status, member: &ServerMember) -> ServerRow {
         let role = match member {
             _ if Some(member.id) == status.leader => "leader",
             ServerMember { voter: false, .. } => "learner",
@@ -71,29 +102,38 @@ impl Ask {
             .peers
             .round_trips(std::time::Instant::now());
         let round_trip = round_trips.iter().find(|(to, _)| to.0 == member.id.0);
-        json!({
-            "id": member.id, "name": member.name, "address": member.client_address,
-            "region": member.region, "role": role, "is_up": is_up, "is_drained": member.drained,
-            "round_trip_us": round_trip.map(|(_, trip)| trip.typical.as_micros() as u64),
-            "health": health, "problems": problems,
-        })
+        ServerRow {
+            id: member.id,
+            name: member.name.clone(),
+            address: member.client_address.clone(),
+            region: member.region.clone(),
+            role,
+            is_up,
+            is_drained: member.drained,
+            round_trip_us: round_trip.map(|(_, trip)| trip.typical.as_micros() as u64),
+            health,
+            problems,
+        }
     }
 
     fn members(&self) -> Vec<ServerMember> {
         members::members_of(&self.api.replica.membership.borrow().configuration)
     }
 
-    pub(super) async fn server_rows(&self, status: &Status) -> Vec<Value> {
+    pub(super) async fn server_rows(&self, status: &Status) -> Vec<ServerRow> {
         let members = self.members();
         join_all(members.iter().map(|member| self.server_row(status, member))).await
     }
 
-    pub(super) async fn servers(&self) -> Answer {
+    pub(super) async fn servers(&self) -> Answer<ServerList> {
         let status = self.api.replica_status().await?;
-        Ok(json!({ "servers": self.server_rows(&status).await, "term": status.term }))
+        Ok(ServerList {
+            servers: self.server_rows(&status).await,
+            term: status.term,
+        })
     }
 
-    pub(super) async fn server(&self) -> Answer {
+    pub(super) async fn server(&self) -> Answer<ServerPage> {
         let (name, members) = (self.name(str::parse::<String>)?, self.members());
         let Some(member) = members.iter().find(|member| member.name == name) else {
             let names = Vec::from_iter(members.iter().map(|member| member.name.as_str()));
@@ -110,12 +150,14 @@ impl Ask {
             false => "member drain --dry-run",
         };
         let outages = self.all_outages();
-        Ok(json!({
-            "server": self.server_row(&status, member).await,
-            "history": self.api.history.of_server(&name, HISTORY_MAX),
-            "outages": newest_rows(outages.iter().filter(|seen| seen.outage.cause == OutageCause::ServersDown)),
-            "last_hour": (member.id == status.id).then(|| self.last_hour(&outages)),
-            "commands": Vec::from_iter((may_change && status.leader.is_some()).then_some(command)),
-        }))
+        let of_servers =
+            (outages.iter()).filter(|seen| seen.outage.cause == OutageCause::ServersDown);
+        Ok(ServerPage {
+            server: self.server_row(&status, member).await,
+            history: self.api.history.of_server(&name, HISTORY_MAX),
+            outages: newest_rows(of_servers),
+            last_hour: (member.id == status.id).then(|| self.last_hour(&outages)),
+            commands: Vec::from_iter((may_change && status.leader.is_some()).then_some(command)),
+        })
     }
 }

@@ -166,14 +166,16 @@ class Opened(_message.Message):
     def __init__(self, session: _Optional[_Union[_tenure_pb2.SessionKey, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., ttl_ms_min_safe: _Optional[int] = ..., contract: _Optional[int] = ..., cluster_id: _Optional[int] = ..., drift_ppm: _Optional[int] = ..., node: _Optional[str] = ...) -> None: ...
 
 class KeptAlive(_message.Message):
-    __slots__ = ("seq", "ttl_ms", "directive_seq")
+    __slots__ = ("seq", "ttl_ms", "directive_seq", "deleted_groups")
     SEQ_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     DIRECTIVE_SEQ_FIELD_NUMBER: _ClassVar[int]
+    DELETED_GROUPS_FIELD_NUMBER: _ClassVar[int]
     seq: int
     ttl_ms: int
     directive_seq: int
-    def __init__(self, seq: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., directive_seq: _Optional[int] = ...) -> None: ...
+    deleted_groups: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, seq: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., directive_seq: _Optional[int] = ..., deleted_groups: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SessionGone(_message.Message):
     __slots__ = ()

@@ -325,12 +325,18 @@ class ListWarningsReply(_message.Message):
     def __init__(self, warnings: _Optional[_Iterable[_Union[Warning, _Mapping]]] = ...) -> None: ...
 
 class Warning(_message.Message):
-    __slots__ = ("code", "message")
+    __slots__ = ("code", "message", "subject", "owner", "remedy")
     CODE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    REMEDY_FIELD_NUMBER: _ClassVar[int]
     code: str
     message: str
-    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+    subject: str
+    owner: str
+    remedy: str
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., subject: _Optional[str] = ..., owner: _Optional[str] = ..., remedy: _Optional[str] = ...) -> None: ...
 
 class ContractRequest(_message.Message):
     __slots__ = ()
@@ -374,19 +380,25 @@ class GetHistoryReply(_message.Message):
     def __init__(self, json: _Optional[str] = ...) -> None: ...
 
 class ReportLagRequest(_message.Message):
-    __slots__ = ("shard", "replicas")
+    __slots__ = ("shard", "replicas", "has_served_on")
     SHARD_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    HAS_SERVED_ON_FIELD_NUMBER: _ClassVar[int]
     shard: str
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaLag]
-    def __init__(self, shard: _Optional[str] = ..., replicas: _Optional[_Iterable[_Union[ReplicaLag, _Mapping]]] = ...) -> None: ...
+    has_served_on: bool
+    def __init__(self, shard: _Optional[str] = ..., replicas: _Optional[_Iterable[_Union[ReplicaLag, _Mapping]]] = ..., has_served_on: _Optional[bool] = ...) -> None: ...
 
 class ReplicaLag(_message.Message):
-    __slots__ = ("node", "role", "lag")
+    __slots__ = ("node", "role", "lag", "address", "warnings")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LAG_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: str
     lag: int
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[str] = ..., lag: _Optional[int] = ...) -> None: ...
+    address: str
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[str] = ..., lag: _Optional[int] = ..., address: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...

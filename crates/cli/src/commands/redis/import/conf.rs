@@ -163,6 +163,7 @@ impl SentinelFile {
     fn read_lines(&mut self, path: &Path, depth: usize) -> Result<(), String> {
         let shown = path.display();
         let text = input::read_text(path).map_err(|error| format!("`{shown}`: {error}"))?;
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let lines = text.lines().zip(1..);
         for (line, number) in lines.filter(|(line, _)| !line.trim().starts_with('#')) {
             let wrong = |why: &str| format!("`{shown}`, line {number}: {why}");
@@ -174,6 +175,13 @@ impl SentinelFile {
                 [first, _, ..] if first.eq_ignore_ascii_case("sentinel") => words.split_at(2),
                 _ => words.split_at(1),
             };
+            // Otherwise `requirepass<NBSP>secret` is an unknown name, which is dropped and printed.
+            if let Some(odd) = name.concat().chars().find(|c| !c.is_ascii_graphic()) {
+                let code = u32::from(odd);
+                return Err(wrong(&format!(
+                    "a setting's name has the character U+{code:04X}; separate words by plain spaces"
+                )));
+            }
             match (&*name.join(" ").to_ascii_lowercase(), values) {
                 ("include", _) if depth == INCLUDE_DEPTH_MAX => {
                     return Err(wrong("the files include each other"));

@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Warnings;
 use super::first_primary::{Instance, choose};
+use crate::commands::redis::checks::check_strength;
 use crate::commands::redis::{Set, new_spec};
 use crate::context::Context;
 use crate::host::HostsFile;
@@ -24,7 +25,8 @@ pub(super) async fn create_sets(context: &Context, file: &HostsFile, path: &Path
     let create = async |name: &String| {
         let mut warnings = Warnings::default();
         while let Err(why) = create_if_missing(context, name, path).await {
-            warnings.log(format!("{name}: {why:#}"));
+            let hint = crate::hint::of(&why).map(|hint| format!(" ({hint})"));
+            warnings.log(format!("{name}: {why:#}{}", hint.unwrap_or_default()));
             sleep(RETRY_INTERVAL).await;
         }
     };
@@ -59,6 +61,7 @@ async fn create(client: &Client, set: &Set, file: &HostsFile) -> anyhow::Result<
             bail!("waiting for host {host}");
         }
     }
+    check_strength(&agents)?;
     let name = set.name.as_str();
     let instances = file.redis_hosts().map(|host| inspect(file, name, host));
     let instances = try_join_all(instances).await?;
@@ -69,7 +72,7 @@ async fn create(client: &Client, set: &Set, file: &HostsFile) -> anyhow::Result<
             _ => format!(" --replicas {count}"),
         };
         anyhow::anyhow!(
-            "{why}; choose the data to keep by `quorate redis create {name} --primary HOST{more}`, which replaces that of the others"
+            "{why}; choose the data to keep by `quorate redis create {name} --primary HOST{more}`; the others then save theirs, and copy it"
         )
     })?;
     let spec = new_spec(&set.node(&primary.host)?, count, 1)?;

@@ -1,5 +1,5 @@
-//! Chooses the instance whose data a new set begins with. The others lose theirs, so it chooses
-//! only if that loses nothing.
+//! Chooses the instance whose data a new set begins with. The others set theirs aside, so it
+//! chooses only if clients then miss nothing.
 
 use quorate_agent::resp::{info_field, join_address};
 

@@ -30,7 +30,8 @@ final class Contender {
   /** The session that was last asked to contend, or null after a withdrawal. */
   private Session contendsIn;
 
-  private boolean wasElected;
+  private boolean hasJoined;
+  private boolean isOrphaned;
   private boolean isPaused;
   private boolean isEnding;
   private QuorateException error;
@@ -48,7 +49,7 @@ final class Contender {
 
   void onElected(Tenure elected) {
     tenure = elected;
-    wasElected = true;
+    onJoined();
     step();
   }
 
@@ -59,10 +60,20 @@ final class Contender {
     step();
   }
 
-  void onGroupUnknown() {
-    if (wasElected) {
-      wasElected = false;
-      warn("it was deleted; creating it again with the default settings");
+  void onJoined() {
+    hasJoined = true;
+    isOrphaned = false;
+  }
+
+  /** Creating a deleted group would drop the rules that it had. */
+  boolean mayCreateGroup() {
+    return !hasJoined;
+  }
+
+  void onGroupDeleted() {
+    if (!isOrphaned) {
+      isOrphaned = true;
+      warn("it was deleted; waiting until it is created again");
     }
   }
 

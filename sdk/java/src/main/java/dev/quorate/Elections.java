@@ -22,7 +22,7 @@ import java.util.function.Consumer;
 final class Elections implements Session.Owner {
   private record Timer(long at, Runnable action) {}
 
-  /** A deletion or a lost role tells a standby nothing. */
+  /** A standby may miss a deletion, and hears of no lost role. */
   private static final long RECONTEND_INTERVAL = 30 * Clock.SECOND;
 
   private static final long CLOSE_TIMEOUT = 5 * Clock.SECOND;
@@ -166,6 +166,22 @@ final class Elections implements Session.Owner {
   }
 
   @Override
+  public void onGroupDeleted(String group) {
+    Contender contender = contenders.get(group);
+    if (contender != null) {
+      contender.contendAgain();
+    }
+  }
+
+  @Override
+  public void onContendAccepted(String group) {
+    Contender contender = contenders.get(group);
+    if (contender != null) {
+      contender.onJoined();
+    }
+  }
+
+  @Override
   public void onContendRefused(Map<String, QuorateException> errorsByGroup) {
     var unknown = new ArrayList<Contender>();
     errorsByGroup.forEach(
@@ -174,9 +190,11 @@ final class Elections implements Session.Owner {
           if (contender == null) {
             return;
           }
-          if (error.is("unknown-group")) {
-            contender.onGroupUnknown();
+          if (error.is("unknown-group") && contender.mayCreateGroup()) {
             unknown.add(contender);
+          } else if (error.is("unknown-group")) {
+            contender.onGroupDeleted();
+            afterPause(contender::contendAgain);
           } else if (error.isTransient() || error.is("group-deleting") || Connector.isGone(error)) {
             afterPause(contender::contendAgain);
           } else {

@@ -23,6 +23,10 @@ final class Session {
   interface Owner {
     void onEvent(Lease.Event event);
 
+    void onGroupDeleted(String group);
+
+    void onContendAccepted(String group);
+
     void onContendRefused(Map<String, QuorateException> errorsByGroup);
 
     /** An error that another session would not cure. */
@@ -165,7 +169,10 @@ final class Session {
     }
     lease.receive(message);
     switch (message.getMessageCase()) {
-      case KEPT_ALIVE -> pace.onAnswer(message.getKeptAlive().getSeq(), Clock.now());
+      case KEPT_ALIVE -> {
+        pace.onAnswer(message.getKeptAlive().getSeq(), Clock.now());
+        message.getKeptAlive().getDeletedGroupsList().forEach(owner::onGroupDeleted);
+      }
       case STANDING ->
           lease.tenures().stream().filter(tenure -> tenure.isReleased).forEach(this::release);
       case SESSION_GONE -> end();
@@ -211,6 +218,10 @@ final class Session {
             entries.get(item.getPosition()).getGroup(), QuorateException.of(item.getError()));
       }
     }
+    entries.stream()
+        .map(ContendEntry::getGroup)
+        .filter(group -> !errors.containsKey(group))
+        .forEach(owner::onContendAccepted);
     owner.onContendRefused(errors);
   }
 

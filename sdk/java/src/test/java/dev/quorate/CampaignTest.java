@@ -124,7 +124,7 @@ class CampaignTest {
   }
 
   @Test
-  void deletedGroupInterruptsTheWorkAndIsCreatedAgain() throws Exception {
+  void deletedGroupInterruptsTheWorkAndStaysDeleted() throws Exception {
     var isFirst = new AtomicBoolean(true);
     try (var node = cluster.node("deleted").start()) {
       node.campaign(
@@ -137,6 +137,9 @@ class CampaignTest {
           });
       Leadership first = runs.next();
       cluster.cli("group delete deleted");
+      Thread.sleep(2_000);
+      // This fails if the node has created it.
+      cluster.cli("group create deleted");
       assertTrue(runs.next().token() > first.token());
       assertTrue(first.shouldStop());
     }
