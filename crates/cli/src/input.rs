@@ -1,33 +1,46 @@
 //! Input from people: files as editors save them, and comma-separated lists.
 
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use crate::exit::Failure;
 
+/// Larger input was named by mistake, and parsing it would take several times its size.
+const BYTES_MAX: u64 = 64 << 20;
+
+fn read_bounded(from: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if from.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        let why = "it has more than 64 MiB: check its name, or split it";
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(bytes)
+}
+
 /// Reads a file, without a byte order mark.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    let bytes = std::fs::read(path).map_err(|error| Failure::unreadable(path, error))?;
-    Ok(without_bom(bytes))
+    let bytes = File::open(path).and_then(read_bounded);
+    (bytes.map(without_bom)).map_err(|error| Failure::unreadable(path, error))
 }
 
 /// Reads a text file; `-` is standard input.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    if path.as_os_str() != "-" {
-        return text(std::fs::read(path)?);
-    }
-    let mut bytes = Vec::new();
-    io::stdin().read_to_end(&mut bytes)?;
-    text(bytes)
+    text(read_bounded(open(path)?)?)
+}
+
+fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+    Ok(match path.as_os_str() == "-" {
+        true => Box::new(io::stdin()),
+        false => Box::new(File::open(path)?),
+    })
 }
 
 /// Like [`read_text`], for a file that may not fit into memory. A line may end with `\r`.
 pub(crate) fn read_lines(path: &Path) -> io::Result<impl Iterator<Item = io::Result<String>>> {
-    let from: Box<dyn Read> = match path.as_os_str() == "-" {
-        true => Box::new(io::stdin()),
-        false => Box::new(std::fs::File::open(path)?),
-    };
-    Ok(BufReader::new(from).split(b'\n').map(|line| text(line?)))
+    Ok(BufReader::new(open(path)?)
+        .split(b'\n')
+        .map(|line| text(line?)))
 }
 
 /// Strips in place, since the file may be large.

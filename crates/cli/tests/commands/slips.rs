@@ -80,6 +80,18 @@ fn the_check_of_a_server_names_the_line_of_a_mistake() {
 }
 
 #[test]
+fn a_huge_file_is_refused_before_it_is_parsed() {
+    for words in [
+        "redis import /dev/zero --node a",
+        "redis run --config /dev/zero",
+        "agent --config /dev/zero",
+        "group apply -f /dev/zero",
+    ] {
+        run(quorate().args(words.split(' '))).fails(2, "more than 64 MiB");
+    }
+}
+
+#[test]
 fn a_file_that_was_copied_from_another_host_is_warned_of() {
     let mut command = Command::new("unshare");
     let script = "ip address add 10.0.0.2/32 dev lo && exec \"$@\"";
