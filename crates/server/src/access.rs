@@ -258,8 +258,8 @@ pub(crate) struct StandingRight {
     caller: Principal,
     action: Action,
     on: Option<String>,
-    /// The revision of users and roles at the last check.
-    checked: u64,
+    /// The revision of users and roles at the last check, and whether authentication was on.
+    checked: (u64, bool),
 }
 
 impl StandingRight {
@@ -268,7 +268,7 @@ impl StandingRight {
             caller,
             action,
             on,
-            checked: 0,
+            checked: (0, false),
         }
     }
 
@@ -277,7 +277,7 @@ impl StandingRight {
     /// # Errors
     /// `PermissionDenied`: end the stream.
     pub(crate) fn check(&mut self, state: &quorate_coord::State) -> Result<(), ApiError> {
-        let now = state.auth().revision();
+        let now = (state.auth().revision(), state.auth().is_enabled());
         if self.checked != now {
             allow(state, &self.caller, self.action, self.on.as_deref())?;
             self.checked = now;

@@ -297,7 +297,8 @@ impl Batch {
             |event: &Event| !matches!(event, Event::SessionOpened { .. } | Event::Recorded { .. });
         applied.retain(|entry| entry.events.iter().any(is_news));
         applied.shrink_to_fit();
-        let changes_rights = before.auth().revision() != after.auth().revision();
+        let changes_rights = before.auth().revision() != after.auth().revision()
+            || before.auth().is_enabled() != after.auth().is_enabled();
         let deleted = deltas::before_deletion(&applied, before);
         let groups = deleted.keys().filter_map(|key| before.group(&key.name));
         let dismissed = groups.flat_map(|group| {

@@ -32,6 +32,7 @@ mod teams;
 mod text;
 mod tls;
 mod traces;
+mod unchecked_port;
 mod usage;
 mod verdict;
 mod wrong_causes;

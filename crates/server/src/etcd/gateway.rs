@@ -113,6 +113,9 @@ async fn answer(grpc: Router, method: Arc<Method>, request: Request) -> Response
     if let Some(principal) = parts.extensions.remove::<Principal>() {
         extensions.insert(principal);
     }
+    if let Some(unchecked) = parts.extensions.remove::<crate::access::Unchecked>() {
+        extensions.insert(unchecked);
+    }
     if let Some(meter) = parts.extensions.remove::<Arc<Meter>>() {
         extensions.insert(meter);
     }

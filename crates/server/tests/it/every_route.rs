@@ -10,7 +10,7 @@ use tonic::Code;
 
 use crate::auth::{User, put, set_up, start};
 use crate::gateway::{answer_of, field};
-use crate::support::{TIMEOUT, mutation};
+use crate::support::{Node, TIMEOUT, mutation};
 
 const NO_USER: &str = "user name is empty";
 
@@ -75,7 +75,9 @@ async fn no_route_serves_a_stranger_or_a_removed_user() {
         cluster.server(0).client_address(),
         User::nobody(&cluster, 0).await,
     );
+    let node = Node::open(&cluster.client(0).await, "early", 10_000).await;
     let root = set_up(&nobody).await;
+    node.until("its stream ends", |told| told.ended).await;
     root.add_user("leaver", "pw").await.unwrap();
     root.grant_role("leaver", "root").await.unwrap();
     let leaver = nobody.log_in("leaver", "pw").await.unwrap();
