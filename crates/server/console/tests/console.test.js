@@ -21,7 +21,7 @@ test("a failover and an outage show without a reload", async (context) => {
   await lab.sees("active: n2 leads");
   await lab.look("group");
   assert.equal(await lab.page.getByText("group transfer").count(), 0, "n2 has no successor");
-  await lab.visit("nodes?troubled=true", "its session has expired");
+  await lab.visit("nodes?q=GONE", "it has no session");
   await lab.visit("outages", "node_crashed");
   await lab.visit("node?name=n1", "its session expired");
   await lab.visit("node?name=n2", "quorate node drain n2");
@@ -42,7 +42,7 @@ test("a failover and an outage show without a reload", async (context) => {
   await lab.visit("overview", "Time without a leader");
   lab.servers[3 - shown - frozen].kill("SIGKILL");
   await lab.sees("Stale: this server cannot confirm");
-  await lab.sees("Quorum: No");
+  await lab.sees("Quorum: Unknown");
   await lab.look("outage");
   lab.servers[shown].kill("SIGKILL");
   await lab.sees("the server does not answer");
