@@ -122,6 +122,12 @@ pub struct Stored {
     /// Where the database keeps its files.
     #[serde(default)]
     directory: Option<String>,
+    /// Whether the data may have changed outside the set since it last followed or led.
+    #[serde(default)]
+    is_outside: bool,
+    /// Whether the last process had the fence, which marks its files.
+    #[serde(default)]
+    had_fence: bool,
     /// The last tenure that the data joined.
     joined: FencingToken,
     /// The rank of the files that it last saved as a primary without a backlog. They have no
@@ -179,7 +185,9 @@ impl Stored {
         let is_new = self.is_new_run(seen);
         if is_new {
             self.replace_copy(seen, new_id());
+            self.check_files(seen);
         }
+        self.had_fence = seen.has_fence;
         self.directory.clone_from(&seen.site.directory);
         let is_empty = matches!(seen.log, Log::History { is_empty: true, .. });
         let copy = self.copy.as_mut().expect("it was made above");
@@ -228,7 +236,7 @@ impl Stored {
     pub(crate) fn begin_tenure(&mut self, token: FencingToken, log: &Log) {
         let base = self.exact_position(log);
         let loaded = self.loaded_rank(log).filter(|_| base.is_none());
-        self.led = token;
+        (self.led, self.is_outside) = (token, false);
         let mut fork = Fork {
             token,
             start: 0,
@@ -249,6 +257,7 @@ impl Stored {
     /// Call it before the database is told to follow.
     pub(crate) fn begin_following(&mut self, token: FencingToken) {
         self.end_fork();
+        self.is_outside = false;
         self.copy.iter_mut().for_each(|it| it.followed = token);
     }
 

@@ -32,6 +32,8 @@ static SERVER: OnceLock<Server> = OnceLock::new();
 /// Always taken by `try_lock`, since a call under it may enter another hook.
 static MARKERS: Mutex<Markers> = Mutex::new(Markers::new());
 static LAST_SHUTDOWN: OnceLock<Option<CString>> = OnceLock::new();
+/// Whether the server began with an append-only file, and so probably will again.
+static APPENDS_AT_START: OnceLock<Option<CString>> = OnceLock::new();
 static LINKS: Mutex<Option<Links>> = Mutex::new(None);
 /// A replica's reply to `GETACK` has the offset before that command. So a second one is sent, whose
 /// reply shows that the first has arrived.
@@ -164,6 +166,7 @@ extern "C" fn on_info(context: Opaque, _: c_int) {
         (c"shutdown", LAST_SHUTDOWN.get().cloned().flatten()),
         (c"linked_until", CString::new(until.to_string()).ok()),
         (c"parking", parking::state()),
+        (c"appendonly", APPENDS_AT_START.get().cloned().flatten()),
     ];
     // SAFETY: this is the hook's argument.
     unsafe { server.add_info(context, &fields) };
@@ -241,6 +244,7 @@ pub unsafe extern "C" fn RedisModule_OnLoad(
     if !unsafe { server.register(context, &hooks) } {
         return api::ERR;
     }
+    APPENDS_AT_START.get_or_init(|| CString::new(server.setting(c"appendonly")?).ok());
     SERVER.get_or_init(|| server);
     api::OK
 }

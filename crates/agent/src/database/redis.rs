@@ -282,7 +282,13 @@ impl Server {
         };
         let elsewhere = "it is not on its agent's host, so it gets no orders once it restarts; \
                          set `redis.same_host = false`";
-        (self.is_elsewhere.then(|| elsewhere.into())).or_else(|| found.lack(self.wanted))
+        let is_transient =
+            self.wanted.durability > Durability::Cache && info.text("quorate_appendonly") == "no";
+        let transient = "it has turned on its append-only file since its start, so a restart may \
+                         not load it; put `appendonly yes` into `redis.conf`, and restart Redis";
+        (self.is_elsewhere.then(|| elsewhere.into()))
+            .or_else(|| found.lack(self.wanted))
+            .or_else(|| is_transient.then(|| transient.into()))
     }
 
     async fn observe(

@@ -133,7 +133,9 @@ impl Site {
 }
 
 #[rustfmt::skip]
-const INCIDENTS: [Incident; 12] = [
+const INCIDENTS: [Incident; 13] = [
+    Incident { code: "database_warning", words: "min-replicas-to-write", is_of_set: true, takes_writes: false,
+        plant: |site, is_on| site.configure_all("min-replicas-to-write", if is_on { "3" } else { "0" }) },
     Incident { code: "database_warning", words: "maxmemory", is_of_set: true, takes_writes: false,
         plant: |site, is_on| site.configure_all("maxmemory", if is_on { "100kb" } else { "0" }) },
     Incident { code: "database_warning", words: "a power cut loses", is_of_set: true, takes_writes: true,
@@ -168,7 +170,7 @@ const INCIDENTS: [Incident; 12] = [
 ];
 
 #[test]
-fn every_view_agrees_with_the_clients_during_and_after_twelve_incidents() {
+fn every_view_agrees_with_the_clients_during_and_after_each_incident() {
     if !has_redis() {
         return;
     }

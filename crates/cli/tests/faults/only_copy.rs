@@ -85,6 +85,52 @@ fn every_way_into_a_set_saves_the_data_that_it_replaces() {
 }
 
 #[test]
+fn a_member_that_returns_with_other_data_saves_it() {
+    if !has_redis() {
+        return;
+    }
+    let files = "appendonly yes\nappendfsync always\nrdbcompression no\n";
+    let mut set = Set::prepare(4);
+    (0..4).for_each(|n| set.configure_redis(n, &(module() + files)));
+    set.create();
+    set.start_redis(3);
+    set.start_agent(3);
+    set.run(&["add", "db", "n3"]).ok();
+    set.write(set.wait_well(), "of-the-set");
+    let mut followers = (0..4).filter(|n| *n != set.wait_well());
+    let [swapped, unfenced, removed] = [(); 3].map(|()| followers.next().unwrap());
+    for n in [swapped, unfenced, removed] {
+        set.wait_well();
+        if n == removed {
+            set.run(&["remove", "db", &format!("n{n}")]).ok();
+            await_report(&set, n, "no replica");
+        }
+        set.nodes[n].agent = None;
+        if n == unfenced {
+            set.redis(n, &["shutdown"]);
+            set.nodes[n].redis.as_mut().unwrap().wait();
+        }
+        set.nodes[n].redis = None;
+        if n == swapped {
+            std::fs::remove_dir_all(set.nodes[n].home.join("appendonlydir")).unwrap();
+        }
+        set.configure_redis(n, files);
+        set.start_redis(n);
+        eventually("it takes a key of its own", || {
+            (set.redis(n, &["set", &format!("only-on-n{n}"), "1"]) == "OK").then_some(())
+        });
+        set.configure_redis(n, &(module() + files));
+        set.start_redis(n);
+        set.start_agent(n);
+        if n == removed {
+            await_report(&set, n, "it has data");
+            set.run(&["add", "db", &format!("n{n}")]).ok();
+        }
+        await_saved(&set, n);
+    }
+}
+
+#[test]
 fn a_set_begins_only_with_the_fence_and_a_synced_file() {
     if !has_redis() {
         return;
@@ -106,6 +152,13 @@ fn a_set_begins_only_with_the_fence_and_a_synced_file() {
     for (n, risk) in [(1, "a power cut loses"), (2, "without the fence")] {
         await_report(&set, n, risk);
         set.run(&create).fails(1, risk);
+        if n == 1 {
+            // A restart would not load this file.
+            for setting in [["appendonly", "yes"], ["appendfsync", "always"]] {
+                set.redis(n, &[&["config", "set"], &setting[..]].concat());
+            }
+            await_report(&set, n, "since its start");
+        }
         set.configure_redis(n, &(module() + durable));
         set.start_redis(n);
         await_report(&set, n, "no replica");

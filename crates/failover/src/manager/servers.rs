@@ -2,13 +2,14 @@
 //! which peers their answers name.
 
 use quorate_types::{
-    Assignment, FencingToken, NodeName, ReplicaDirective, ReplicaReport, TenureId, Time,
+    Assignment, FencingToken, NodeName, ReplicaDirective, ReplicaReport, ReplicaRole, TenureId,
+    Time,
 };
 
 use super::Manager;
 use super::eligibility::{Obstacle, Purpose};
 use super::session::Session;
-use crate::driver::Role;
+use crate::driver::{Observation, Role};
 use crate::input::{Group, GroupAnswer, Output};
 
 /// Where an agent's port is among its endpoints. The database's address comes first.
@@ -157,6 +158,14 @@ impl Manager {
             if leader.token > self.stored.led {
                 self.rejoins_until = Time::ZERO;
             }
+        }
+        let is_newcomer = assignment.set.member_on(&self.settings.node).is_none();
+        let follows = |seen: &Observation| matches!(seen.role, Role::Following { .. });
+        if is_newcomer
+            && assignment.role == ReplicaRole::Loading
+            && !self.database.last().is_some_and(follows)
+        {
+            self.stored.begin_joining();
         }
         self.answers_needed = Some(assignment.set.answers_needed());
         self.session.assign(now, assignment);

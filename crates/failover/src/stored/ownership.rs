@@ -37,6 +37,27 @@ impl Stored {
         })
     }
 
+    /// Call it when the node is to join the set, for the first time or again.
+    pub(crate) fn begin_joining(&mut self) {
+        if !std::mem::replace(&mut self.is_outside, true)
+            && let Some(copy) = &mut self.copy
+        {
+            (copy.followed, copy.saved) = (FencingToken::ZERO, None);
+        }
+    }
+
+    /// Call it for a new process. Files without the fence's marks are not those of the last one.
+    pub(super) fn check_files(&mut self, seen: &Observation) {
+        let position = (self.exact_position(&seen.log)).or(self.loaded_rank(&seen.log));
+        self.is_outside |= self.had_fence && seen.has_fence && position.is_none();
+    }
+
+    /// Whether a copy's past in the set says nothing about its data.
+    pub(super) fn is_from_outside(&self, log: &Log) -> bool {
+        let is_exact = self.loaded(log).is_some_and(|(_, file)| file.is_exact);
+        self.is_outside && self.exact_position(log).is_none() && !is_exact
+    }
+
     /// Whether the set's histories, or the one that the set began with, explain a log.
     pub(crate) fn knows_history(&self, log: &Log) -> bool {
         let Log::History { id, .. } = log else {

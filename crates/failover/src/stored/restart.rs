@@ -9,9 +9,23 @@ use crate::driver::{Loaded, Log, Observation};
 /// between markers, or has all writes of a primary, may reach this much beyond its offset.
 const UNFILED_BYTES_MAX: u64 = 1 << 20;
 
+/// Whether a process without the fence has appended to the file since that of `run` ended.
+fn has_grown_since_shutdown(seen: &Observation, run: &str) -> bool {
+    let shutdown = seen.shutdown.as_ref().filter(|it| it.run == run);
+    match (shutdown, &seen.log) {
+        (
+            Some(shutdown),
+            Log::History {
+                loaded: Some(file), ..
+            },
+        ) => !file.is_exact && file.history == shutdown.history && file.offset > shutdown.offset,
+        _ => false,
+    }
+}
+
 impl Stored {
     /// What the file had reached from which this copy has restarted, if the agents can explain it.
-    fn loaded<'a>(&self, log: &'a Log) -> Option<(DataPosition, &'a Loaded)> {
+    pub(super) fn loaded<'a>(&self, log: &'a Log) -> Option<(DataPosition, &'a Loaded)> {
         let Log::History {
             id,
             loaded: Some(loaded),
@@ -60,6 +74,10 @@ impl Stored {
         let Some(earlier) = self.copy.clone() else {
             return;
         };
+        if has_grown_since_shutdown(seen, &earlier.run) {
+            self.is_outside = true;
+            return;
+        }
         self.copy = Some(Identity::of(seen, new_id));
         let end = self.end_at_shutdown(seen, &earlier.run);
         let Some(end) = end.or_else(|| self.end_of_synced_primary(&seen.log, watched?)) else {

@@ -74,7 +74,10 @@ impl Stored {
         let has_led = copy.fork.is_some() || own.is_some_and(|it| it.token == self.led);
         let has_gap = fork.is_some_and(|it| has_led && self.may_have_gap(log, it));
         let loaded = self.loaded_rank(log).unwrap_or_default();
-        let last = self.led.max(self.joined).max(loaded.token);
+        let last = match self.is_from_outside(log) && !has_led {
+            true => FencingToken::ZERO,
+            false => self.led.max(self.joined).max(loaded.token),
+        };
         let has_diverged = match (fork, log) {
             (Some(_), _) => has_gap || own > fork,
             (None, Log::History { is_empty: true, .. }) => false,
@@ -85,7 +88,7 @@ impl Stored {
             {
                 false
             }
-            // It has never been in the set, so it may be the only copy of its data.
+            // It is not from the set, so it may be the only copy.
             (None, _) if last == FencingToken::ZERO => {
                 copy.followed == FencingToken::ZERO && !self.has_adopted(token, log)
             }

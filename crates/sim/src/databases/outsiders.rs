@@ -57,6 +57,14 @@ impl World {
         }
     }
 
+    /// Lets a stopped database start from files that were never the set's.
+    pub(super) fn swap_files(&mut self, at: usize) {
+        let writes = [(); 3].map(|()| self.new_id());
+        self.outsiders.writes.extend(writes);
+        self.hosts[at].redis.writes = writes.to_vec();
+        self.count("databases with swapped files");
+    }
+
     pub(super) fn is_weak(&self, at: usize) -> bool {
         self.outsiders.weak == Some(at) && self.now_ms < REPAIR_MS
     }

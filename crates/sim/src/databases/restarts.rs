@@ -42,6 +42,10 @@ impl World {
         let count = files.len() - 2 * usize::from(self.weather == Weather::Recovering);
         self.note_loss(at);
         match files[self.random.usize(..count)] {
+            Some(File::Unmarked) if self.random.bool() => {
+                self.restart_redis(at, File::None, until_ms);
+                self.swap_files(at);
+            }
             Some(file) => self.restart_redis(at, file, until_ms),
             None => {
                 self.hosts[at].stored = Stored::default();

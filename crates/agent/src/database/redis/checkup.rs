@@ -13,6 +13,12 @@ use crate::database::Published;
 use crate::database::config::RedisConfig;
 use crate::resp::{Cause, Connection, Frame, Login, text_of};
 
+/// What the fence adds to `min-replicas-to-write` while it refuses writes.
+const FENCE_SUMMAND: u64 = 1_000_000_000;
+const TOO_FEW_REPLICAS: &str = "its Redis refuses writes, because it has fewer replicas than \
+    `min-replicas-to-write`; bring them back, or lower that";
+const TOO_MANY_CLIENTS: &str =
+    "its Redis refuses new connections; close some, or raise `maxclients`";
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Keeps `warning` up to date.
@@ -43,7 +49,7 @@ async fn log_in(address: &str, login: &Login) -> io::Result<Option<Connection>> 
     let opened = async {
         let mut connection = Connection::open(address, login).await?;
         match connection.call(&["PING"]).await {
-            Err(error) if Cause::of(&error) == Cause::Login => Err(error),
+            Err(error) if Cause::of(&error) == Cause::Login || is_crowded(&error) => Err(error),
             _ => Ok(connection),
         }
     };
@@ -53,15 +59,36 @@ async fn log_in(address: &str, login: &Login) -> io::Result<Option<Connection>> 
     }
 }
 
+fn is_crowded(error: &io::Error) -> bool {
+    error.to_string().contains("max number of clients")
+}
+
 async fn check(config: &RedisConfig, source: Option<String>) -> io::Result<Option<String>> {
-    let Some(mut own) = log_in(&config.address, &config.login()).await? else {
+    let own = log_in(&config.address, &config.login()).await;
+    if own.as_ref().is_err_and(is_crowded) {
+        return Ok(Some(TOO_MANY_CLIENTS.into()));
+    }
+    let Some(mut own) = own? else {
         return Ok(Some(
             "its Redis refuses the agent's login; correct `redis.password`, and reload the agent"
                 .into(),
         ));
     };
-    if Info(text_of(&own.call(&["INFO", "memory", "keyspace"]).await?)).is_full() {
+    let sections = ["INFO", "memory", "keyspace", "replication"];
+    let info = Info(text_of(&own.call(&sections).await?));
+    if info.is_full() {
         return Ok(Some(Status::IS_FULL.into()));
+    }
+    // Redis counts them only while `min-replicas-to-write` is set.
+    if let (Some(command), "master", Ok(good)) = (
+        config.config_command(),
+        info.text("role"),
+        info.text("min_slaves_good_slaves").parse::<u64>(),
+    ) && let Frame::Array(pair) = own.call(&[command, "GET", "min-replicas-to-write"]).await?
+        && let Some(Ok(needed)) = pair.get(1).map(|value| text_of(value).parse::<u64>())
+        && needed % FENCE_SUMMAND > good
+    {
+        return Ok(Some(TOO_FEW_REPLICAS.into()));
     }
     let Some((command, source)) = config.config_command().zip(source) else {
         return Ok(None);

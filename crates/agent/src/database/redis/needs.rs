@@ -64,7 +64,8 @@ impl Protection {
             [
                 "a power cut loses confirmed writes".to_owned(),
                 format!(
-                    "set `appendonly yes` and `appendfsync {}`",
+                    "put `appendonly yes` and `appendfsync {}` into `redis.conf` and restart, \
+                     after `CONFIG SET appendonly yes` only if it has keys",
                     wanted.durability
                 ),
                 format!("`redis.durability = \"{}\"`", self.durability),
@@ -74,7 +75,7 @@ impl Protection {
         let [risks, remedies, waivers] = [0, 1, 2]
             .map(|part| Vec::from_iter(lacks.iter().map(|lack| &*lack[part])).join(", and "));
         (!lacks.is_empty()).then(|| {
-            format!("{risks}; in Redis, {remedies}; or accept that by {waivers} in Quorate's file")
+            format!("{risks}; for Redis, {remedies}; or accept that by {waivers} in Quorate's file")
         })
     }
 }
