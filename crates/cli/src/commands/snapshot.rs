@@ -61,9 +61,8 @@ enum Verb {
 struct RestoreArgs {
     /// The snapshot.
     file: PathBuf,
-    /// Epoch of the new cluster. By default one above the highest that is found: at running
-    /// servers, in former data directories, and in the record of earlier restores. Required if none
-    /// of these is there.
+    /// Epoch of the new cluster, above all earlier ones. Without it, the command joins a restore
+    /// that another member has begun, or says which epoch its evidence suggests.
     #[arg(long, value_name = "NUMBER")]
     epoch: Option<u64>,
     /// Longest TTL with which anybody may have led or held a lock since the snapshot. Nobody does

@@ -328,8 +328,8 @@ fn members_that_were_restored_from_different_snapshots_refuse_each_other() {
         restore.args(["snapshot", "restore", "--epoch", "1"]);
         restore.arg(file(at / 2));
         run(restore.args(server.get_args().skip_while(|it| *it != "--name"))).ok();
-        new.start_server(at);
     }
+    (0..3).for_each(|at| new.start_server(at));
     let get = |at: usize| run(&mut ask(&new.endpoint(at), &["kv", "get", "k"]));
     eventually("the two equal members serve", || {
         get(0).out.contains("v0").then_some(())

@@ -197,11 +197,11 @@ async fn a_restore_is_the_same_cluster_and_a_node_refuses_an_epoch_that_is_reuse
     let other = format!("--cluster-identity={}", ClusterIdentity(1));
     restore(&file, &old.moved(), &[&other]).fails(2, "snapshot is of another cluster");
 
-    restore(&file, &old.moved(), &[]).fails(2, "nothing here shows whether");
-    for (flags, remark) in [(&["--epoch=1"][..], ""), (&[], "warning: chose epoch 2")] {
+    restore(&file, &old.moved(), &[]).fails(2, "the snapshot has epoch 0");
+    for epoch in ["1", "2"] {
         let new = old.moved();
-        let said = restore(&file, &new, flags);
-        assert!(said.err.contains(remark), "{said:?}");
+        restore(&file, &new, &[]).hints(&format!("--epoch {epoch} if"));
+        restore(&file, &new, &["--epoch", epoch]).ok();
         let new = new.started(&[]);
         assert_eq!(identity_of(&new), identity);
         let token = lead(&client).await.unwrap();
@@ -209,8 +209,10 @@ async fn a_restore_is_the_same_cluster_and_a_node_refuses_an_epoch_that_is_reuse
         highest = token;
     }
     let new = old.moved();
-    let said = restore(&file, &new, &["--epoch=1"]);
-    assert!(said.err.contains("--epoch 3 avoids that"), "{said:?}");
+    restore(&file, &new, &["--epoch=1"]).hints("--epoch 3");
+    // Nodes refuse a token that goes back, even if no evidence has stopped the restore.
+    std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
+    restore(&file, &new, &["--epoch=1"]).ok();
     let _new = new.started(&[]);
     let error = lead(&client).await.unwrap_err();
     assert_eq!(*error.kind(), ErrorKind::Fenced, "{error}");
@@ -223,22 +225,17 @@ fn a_restore_finds_the_epoch_of_a_running_server_and_of_a_former_directory() {
     identity_of(&old);
     let file = save(&old);
     old.kill_server(0);
-    let restore_unrecorded = |into: &Cluster, flags: &[&str]| {
-        let said = restore(&file, into, flags);
-        std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
-        said
-    };
-    let mut first = old.moved();
-    restore_unrecorded(&first, &["--epoch=5"]).ok();
-    first = first.started(&[]);
-    let said = restore_unrecorded(&old.moved(), &[]);
-    assert!(said.err.contains("warning: chose epoch 6"), "{said:?}");
+    let first = old.moved();
+    restore(&file, &first, &["--epoch=5"]).ok();
+    std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
+    let mut first = first.started(&[]);
+    restore(&file, &old.moved(), &[]).hints("--epoch 6 if");
 
     first.kill_server(0);
     std::fs::rename(first.data_dir(0), first.directory().join("before")).unwrap();
-    let said = restore_unrecorded(&first, &[]);
-    assert!(said.err.contains("before` has run in epoch 5"), "{said:?}");
-    assert!(said.ok().contains("epoch 6;"));
+    let said = restore(&file, &first, &[]);
+    said.fails(2, "before` has run in epoch 5");
+    said.hints("--epoch 6 if");
 }
 
 #[test]
@@ -248,11 +245,12 @@ fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
     identity_of(&old);
     let file = save(&old);
     old.kill_server(0);
-    restore(&file, &old.moved(), &[]).ok();
+    restore(&file, &old.moved(), &["--epoch=1"]).ok();
     let three = Cluster::prepare();
     for n in 0..3 {
         let mut command = quorate();
         command.args(["snapshot", "restore", &file]);
+        command.args((n == 0).then_some("--epoch=2"));
         let said = run(command.args(server_options(&three, n)));
         assert!(said.ok().contains("epoch 2;"));
     }
@@ -263,8 +261,9 @@ fn a_restore_finds_the_epoch_of_other_members_and_of_a_survivor() {
     three.kill_server(1);
     eventually("the survivor has no leader", || {
         let said = restore(&file, &three.moved(), &[]);
-        std::fs::remove_file(old.directory().join(".quorate-restores")).unwrap();
-        said.err.contains("chose epoch 3").then_some(())
+        // It takes the survivor for a fellow while that believes in a leader.
+        let _ = std::fs::remove_file(old.directory().join(".quorate-restores"));
+        said.err.contains("--epoch 3 if").then_some(())
     });
 }
 
@@ -286,7 +285,8 @@ fn a_snapshot_from_before_the_identity_is_restored_with_the_given_one() {
     new.kill_server(0);
 
     // The first restore counts, although it gave an identity.
-    let back = restore(&file, &new.moved(), &[]);
+    restore(&file, &new.moved(), &[]).hints("--epoch 2 if");
+    let back = restore(&file, &new.moved(), &["--epoch=2"]);
     assert!(back.err.contains("has no cluster identity"), "{back:?}");
     assert!(back.ok().contains("epoch 2;"));
 }
@@ -350,5 +350,5 @@ fn a_member_that_missed_a_restore_shares_its_epoch_only_for_an_hour() {
     };
     let lines = std::fs::read_to_string(&record).unwrap();
     std::fs::write(record, lines.lines().map(backdate).collect::<String>()).unwrap();
-    assert!(restore(2, &[]).ok().contains("epoch 5;"));
+    restore(2, &[]).hints("--epoch 5 if");
 }

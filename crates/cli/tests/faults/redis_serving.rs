@@ -235,7 +235,13 @@ fn primary_goes_on_while_restored_servers_wait() {
     set.cluster.kill_server(0);
     let mut restored = set.cluster.moved();
     let mut restore = quorate();
-    restore.args(["snapshot", "restore", file, "--ttl-longest", "12s"]);
+    restore.args([
+        "snapshot",
+        "restore",
+        file,
+        "--epoch=1",
+        "--ttl-longest=12s",
+    ]);
     run(restore.args(server_options(&restored, 0))).ok();
     // A replica that lags has a problem, but that is no reason to stop.
     set.redis(2, &["client", "pause", "8000", "write"]);

@@ -51,15 +51,15 @@ fn a_snapshot_saved_under_load_is_restored_as_another_cluster() {
 
     // The same members at the same addresses, while one server of the old cluster still runs.
     let mut new = old.moved();
-    let restore = |n: usize| {
+    let restore = |n: usize, epoch: &str| {
         let mut command = quorate();
-        command.args(["snapshot", "restore", file, "--ttl-longest", "1s"]);
+        command.args(["snapshot", "restore", file, epoch, "--ttl-longest=1s"]);
         run(command.args(server_options(&new, n)))
     };
     for n in 0..3 {
-        restore(n).ok();
+        restore(n, "--epoch=1").ok();
         // An existing directory is never overwritten.
-        restore(n).fails(4, "is not empty");
+        restore(n, "--epoch=2").fails(4, "is not empty");
     }
     old.kill_server(0);
     old.kill_server(1);

@@ -40,8 +40,8 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// The epoch to use, and what to tell the operator once it is used. Without evidence of
-    /// the last epoch, only the operator can know it.
+    /// The epoch to use, and what to tell the operator once it is used. Only the operator
+    /// can know the last epoch, so the first member of a restore must be given one.
     pub(super) async fn choose(
         &self,
         context: &Context,
@@ -56,29 +56,36 @@ impl Search<'_> {
         let best = (found.into_iter().filter(|it| it.lowest_unused >= next))
             .max_by_key(|it| (it.lowest_unused, it.is_shared));
         let epoch = given.unwrap_or(best.as_ref().map_or(next, |it| it.lowest_unused));
-        let if_restored = format!(
-            "If the cluster has run in epoch {epoch} or later, fencing tokens go back: then restore all members with a higher --epoch (see docs/guides/snapshots.md#the-epoch)"
-        );
         let remark = match best {
-            Some(it) if epoch < it.lowest_unused && it.is_shared => Some(format!(
-                "warning: fencing tokens may go back in epoch {epoch}, because {}; to begin another restore, give --epoch {} to all members",
-                it.reason,
-                it.lowest_unused.next()
-            )),
-            Some(it) if epoch < it.lowest_unused => Some(format!(
-                "warning: fencing tokens may go back in epoch {epoch}, because {}; --epoch {} avoids that",
-                it.reason, it.lowest_unused
-            )),
+            Some(it) if epoch < it.lowest_unused => {
+                let message = format!(
+                    "restore: fencing tokens may go back in epoch {epoch}, because {}",
+                    it.reason
+                );
+                let unused = match it.is_shared {
+                    true => it.lowest_unused.next(),
+                    false => it.lowest_unused,
+                };
+                let hint = format!("nothing was done; give all members --epoch {unused}");
+                return Err(Failure::usage(message).with_hint(hint));
+            }
             _ if given.is_some() => None,
-            // Even a running server may be empty, or have missed the last restore.
-            Some(it) => Some(format!(
-                "warning: chose epoch {epoch}, because {}; give --epoch {epoch} to the other members. {if_restored}",
-                it.reason
+            Some(it) if it.is_shared => Some(format!(
+                "warning: chose epoch {epoch}, because {}; to begin another restore, give --epoch {} to all members",
+                it.reason,
+                epoch.next()
             )),
-            None => {
-                let message = "restore: nothing here shows whether the cluster was restored since this snapshot, and a repeated epoch repeats fencing tokens";
+            // A restore elsewhere leaves no trace here.
+            best => {
+                let reason = best.map_or_else(
+                    || format!("the snapshot has epoch {}", self.saved.epoch),
+                    |it| it.reason,
+                );
+                let message = format!(
+                    "restore: {reason}, but the cluster may have run in a later epoch elsewhere, and a repeated epoch repeats fencing tokens"
+                );
                 let hint = format!(
-                    "nothing was done; give all members --epoch {next} if it was not, or else a number above its last epoch (see docs/guides/snapshots.md#the-epoch)"
+                    "nothing was done; give all members --epoch {epoch} if it has not, or else a number above its last epoch (see docs/guides/snapshots.md#the-epoch)"
                 );
                 return Err(Failure::usage(message).with_hint(hint));
             }

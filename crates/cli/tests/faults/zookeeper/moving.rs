@@ -24,7 +24,7 @@ fn restore(file: &str, into: &Cluster, flags: &[&str]) -> Said {
     let options = words.windows(2).filter(|pair| kept.contains(&pair[0]));
     let mut command = quorate();
     run(command
-        .args(["snapshot", "restore", file])
+        .args(["snapshot", "restore", file, "--epoch=1"])
         .args(flags)
         .args(options.flatten()))
 }
