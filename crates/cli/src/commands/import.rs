@@ -225,7 +225,7 @@ impl EtcdArgs {
         }
         if !self.source_was_open {
             let (of_source, of_destination) = tokio::join!(from.demand(), to.demand());
-            of_source.check_destination(of_destination)?;
+            of_source?.check_destination(of_destination?)?;
         }
         let sink = Sink::open(destination.clone(), source.cluster).await?;
         let run = follow::Run::new(context.format(), source, destination, sink);
@@ -274,7 +274,7 @@ impl Clients {
         }
     }
 
-    async fn demand(&self) -> Demand {
+    async fn demand(&self) -> Result<Demand, Failure> {
         Demand::of(&self.anonymous, &self.certified).await
     }
 }

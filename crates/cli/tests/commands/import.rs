@@ -264,3 +264,39 @@ fn leases_live_on_in_the_destination_and_end_with_those_of_the_source() {
     );
     assert_eq!(to.all(""), [("kept".to_owned(), "x".to_owned())]);
 }
+
+#[test]
+fn keys_behind_a_login_are_copied_only_behind_one() {
+    let (source, destination) = (Cluster::single(), Cluster::single());
+    let close = |cluster: &Cluster| {
+        for (path, body) in [
+            ("user/add", r#"{"name":"root","password":"pw"}"#),
+            ("user/grant", r#"{"user":"root","role":"root"}"#),
+            ("enable", "{}"),
+        ] {
+            let request = format!("POST /v3/auth/{path}");
+            let answer = crate::support::http(&cluster.endpoint(0), &request, "", body);
+            assert!(answer.contains("200 OK"), "{answer}");
+        }
+    };
+    let import = || {
+        let mut command = destination.quorate(&["import", "etcd", "--cut-over", "--quiet=1s"]);
+        command.args([
+            "--from-user=root",
+            "--to-user=root",
+            "--from",
+            &source.endpoint(0),
+        ]);
+        command.envs([
+            ("QUORATE_FROM_PASSWORD", "pw"),
+            ("QUORATE_TO_PASSWORD", "pw"),
+        ]);
+        crate::support::run(&mut command)
+    };
+    source.run(&["kv", "put", "secret", "1"]).ok();
+    close(&source);
+    import().fails(4, "asks readers for a user");
+    assert_ne!(destination.run(&["kv", "get", "secret"]).code, 0);
+    close(&destination);
+    assert!(import().ok().contains("cut over"));
+}

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_client::ErrorKind;
 use quorate_client::kv::{KeyRange, Kv, Read};
 
 use crate::exit::{Code, Failure};
@@ -10,38 +11,52 @@ use crate::exit::{Code, Failure};
 /// Both sides have just answered, so silence means a refused handshake.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a side asks of a reader, the least first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Demand {
-    Nothing,
-    Certificate,
-    User,
+/// What a side asks of a reader.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Demand {
+    certificate: bool,
+    user: bool,
 }
 
-async fn serves(kv: &Kv) -> bool {
+/// Whether a side serves a reader, or `None` if it gives no answer.
+async fn serves(kv: &Kv) -> Option<bool> {
     let read = kv.range(Read::of(KeyRange::all()).limit(1).keys_only());
-    matches!(tokio::time::timeout(PROBE_TIMEOUT, read).await, Ok(Ok(_)))
+    let Err(error) = tokio::time::timeout(PROBE_TIMEOUT, read).await.ok()? else {
+        return Some(true);
+    };
+    let is_refusal = *error.kind() == ErrorKind::Denied
+        || anyhow::Chain::new(&error).any(|cause| cause.to_string().contains("etcdserver: "));
+    is_refusal.then_some(false)
 }
 
 impl Demand {
-    /// Neither client logs in. Only the second shows a certificate, if the operator has given one.
-    pub(super) async fn of(anonymous: &Kv, certified: &Kv) -> Self {
-        match tokio::join!(serves(anonymous), serves(certified)) {
-            (true, _) => Self::Nothing,
-            (false, true) => Self::Certificate,
-            (false, false) => Self::User,
-        }
+    /// Neither client has a login. Only the second shows a certificate, if the operator has given
+    /// one.
+    pub(super) async fn of(anonymous: &Kv, certified: &Kv) -> Result<Self, Failure> {
+        // The certificate may name a user. A wrong login passes only while authentication is off.
+        let stranger = certified.clone().with_user("quorate-import-probe", "none");
+        let (to_anonymous, to_stranger) = tokio::join!(serves(anonymous), serves(&stranger));
+        let Some(is_open) = to_stranger else {
+            let message = "cannot find out whom both sides let in, because one does not answer";
+            return Err(Failure::new(Code::Unavailable, message).with_hint("try again"));
+        };
+        Ok(Self {
+            certificate: to_anonymous.is_none(),
+            user: !is_open,
+        })
     }
 
     /// `self` is the source's.
     pub(super) fn check_destination(self, destination: Self) -> Result<(), Failure> {
-        let (asked, remedy) = match self {
-            _ if destination >= self => return Ok(()),
-            Self::User => (
+        let (asked, remedy) = if self.user && !destination.user {
+            (
                 "a user",
                 "create its users and roles there with `etcdctl`, run `etcdctl auth enable`, and give --to-user",
-            ),
-            _ => ("a certificate", "make the destination ask for one too"),
+            )
+        } else if self.certificate && !destination.certificate {
+            ("a certificate", "make the destination ask for one too")
+        } else {
+            return Ok(());
         };
         let message = format!(
             "the source asks readers for {asked} and the destination does not, so the copy would be more open than its source"
