@@ -177,7 +177,7 @@ fn hint_of_fault(fault: KvFault, kind: &ErrorKind) -> Option<&'static str> {
         }
         KvFault::ReadOnlyKey => "only the servers write keys below /quorate/",
         KvFault::NoSpace => {
-            "delete keys, run `quorate kv compact`, then clear the alarm; or raise quota_backend_bytes"
+            "delete keys, or raise quota_backend_bytes; the alarm then ends by itself"
         }
         KvFault::TooLarge => "split the value, or the transaction: servers take 1.5 MiB at most",
         KvFault::Unauthenticated | KvFault::PermissionDenied => {

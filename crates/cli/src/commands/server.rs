@@ -151,7 +151,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "MODE", help_heading = "Key space")]
     auto_compaction_mode: Option<String>,
     /// How much history of the key space to keep: a time such as `1h`, or a number of revisions; 0
-    /// keeps all.
+    /// keeps what fits.
     #[arg(long, value_name = "RETENTION", help_heading = "Key space")]
     auto_compaction_retention: Option<String>,
     /// How often an idle watch is notified of its progress, if it asked for that; such as `10m`.

@@ -91,7 +91,7 @@ pub(super) fn auto_compaction(
         "periodic" => {
             let period = duration(retention).map_err(|why| {
                 bad(&format!(
-                    "{why}; a bare number means hours, and `0` keeps all history"
+                    "{why}; a bare number means hours, and `0` keeps what fits"
                 ))
             })?;
             if period.is_zero() {

@@ -33,7 +33,7 @@ pub(super) struct Quota {
     pub(super) bytes_max: Option<u64>,
     raising: Mutex<()>,
     compacting: Mutex<()>,
-    /// False while an alarm of this server can only be a person's, which a person must clear.
+    /// False while an alarm of this server can only be a person's, which stays until a restart.
     may_have_raised: AtomicBool,
 }
 
@@ -88,33 +88,39 @@ impl Etcd {
         Err(errors::of_kv(&KvError::NoSpace { found }))
     }
 
-    /// Drops the older half of the history until the data fits into so many bytes. False if it does
-    /// not fit without any history, or the compaction fails.
+    /// Drops history until the data fits into so many bytes. False if it does not fit without any
+    /// history, or the compaction fails.
     async fn make_room(&self, bytes: u64) -> bool {
         let _turn = self.quota.compacting.lock().await;
-        loop {
-            let (revision, compacted) = {
-                let version = self.replica.version();
-                let store = version.state.kv();
-                (store.revision(), store.compacted())
-            };
-            self.swept(compacted).await;
-            if self.replica.version().state.data_bytes() <= bytes {
-                return true;
-            }
-            if compacted >= revision {
-                return false;
-            }
-            self.compact_through(compacted + (revision - compacted).div_ceil(2))
-                .await;
-            // Another server may have been faster.
-            if self.replica.version().state.kv().compacted() == compacted {
+        self.swept(self.compacted()).await;
+        while self.replica.version().state.data_bytes() > bytes {
+            if !self.halve_history().await {
                 return false;
             }
         }
+        true
     }
 
-    /// Clears this server's alarm once a tenth of the quota is free.
+    fn compacted(&self) -> u64 {
+        self.replica.version().state.kv().compacted()
+    }
+
+    /// Drops the older half of the history. False if nothing was dropped, also by another server.
+    async fn halve_history(&self) -> bool {
+        let (revision, before) = (
+            self.replica.version().state.kv().revision(),
+            self.compacted(),
+        );
+        if before < revision {
+            self.compact_through(before + (revision - before).div_ceil(2))
+                .await;
+        }
+        let after = self.compacted();
+        self.swept(after).await;
+        after > before
+    }
+
+    /// Clears this server's alarm once a hundredth of the quota is free.
     async fn clear_no_space(&self, max: u64) {
         let (own, kind) = (self.replica.own, AlarmKind::NoSpace);
         let is_on = || (self.replica.version().state.alarms()).any(|alarm| alarm == (kind, own));
@@ -129,7 +135,7 @@ impl Etcd {
             member: own,
             kind,
         };
-        if self.make_room(max / 10 * 9).await
+        if self.make_room(max - max / 100).await
             && self.replica.propose_own(&CallContext::NONE, command).await
         {
             tracing::info!("the key space has room again; cleared the alarm NOSPACE");
@@ -155,27 +161,28 @@ impl Etcd {
     }
 }
 
-/// Keeps history from filling the quota, until the task is dropped.
+/// Keeps history from filling the quota or the memory, until the task is dropped.
 pub(super) async fn keep_room_forever(etcd: Etcd) {
-    let Some(max) = etcd.quota.bytes_max else {
-        return;
-    };
     while etcd.replica.contact.caught_up().await.is_err() {}
     // What was left after the last compaction. Current data must not cost all history all the time.
     let mut floor = 0;
     loop {
         let size = || etcd.replica.version().state.data_bytes();
         floor = size().min(floor);
-        let limit = (max / 4 * 3).max(max.midpoint(floor));
-        if size() > limit && etcd.replica.role.borrow().role == Role::Leader {
-            tracing::warn!(
-                quota_bytes = max,
-                "the quota fills; dropping the oldest history"
-            );
-            etcd.make_room(limit - max / 32).await;
+        let of_quota = (etcd.quota.bytes_max).map(|max| (max / 4 * 3).max(max.midpoint(floor)));
+        let memory = etcd.replica.calls.admission.memory.ledger().limit;
+        let of_memory = memory.map(|max| (max / 4).max(floor + max / 16));
+        if let Some(limit) = of_quota.into_iter().chain(of_memory).min()
+            && size() > limit
+            && etcd.replica.role.borrow().role == Role::Leader
+        {
+            tracing::warn!(limit, "the key space fills; dropping the oldest history");
+            etcd.halve_history().await;
             floor = size();
         }
-        etcd.clear_no_space(max).await;
+        if let Some(max) = etcd.quota.bytes_max {
+            etcd.clear_no_space(max).await;
+        }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

@@ -99,8 +99,8 @@ fn quota(report: &Report) -> Option<Advice> {
     let (when, evidence) = alarm.or(found)?;
     let (effect, command) = match report {
         Report { is_full: true, .. } => (
-            "puts work again if old values have filled it; see docs/guides/key-space.md",
-            "quorate kv compact REVISION --physical; etcdctl --endpoints URL alarm disarm".into(),
+            "puts work again once current data leaves room; see docs/guides/key-space.md",
+            "quorate kv del PREFIX --prefix   # or raise --quota-backend-bytes".into(),
         ),
         Report { compacts: true, .. } => (
             "automatic compaction is on; unless it frees enough in time, twice the quota or a shorter retention makes room",
