@@ -149,7 +149,7 @@ pub async fn check(client: &Client, plan: &OperationPlan) -> anyhow::Result<()> 
                     let what = format!("the agent of node {node} knows no `{run}`");
                     return Err(nothing(
                         what,
-                        "add it to the agent's file, and send the agent SIGHUP",
+                        "add it to the agent's file, and send the agent SIGHUP; restart one that manages databases",
                     ));
                 }
                 if step.after == StepCondition::Drained

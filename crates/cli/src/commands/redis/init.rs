@@ -117,8 +117,19 @@ fn for_all_hosts(imported: Imported) -> anyhow::Result<Settings> {
         let redis = redis.context("a set has no Redis")?;
         let (_, port) = host_and_port(redis.remove("address").as_ref())?;
         redis.insert("port".into(), u32::from(port).into());
+        (database.as_table_mut().expect("it has a key")).extend(restart_command(port));
     }
     Ok(settings)
+}
+
+/// Empty for another port, where that unit is likely to be another instance's.
+fn restart_command(port: u16) -> Table {
+    match port {
+        REDIS_PORT => toml::toml! {
+            commands.restart.run = ["systemctl", "restart", "redis-server"]
+        },
+        _ => Table::new(),
+    }
 }
 
 impl InitArgs {
@@ -145,13 +156,7 @@ impl InitArgs {
         let set = self.set.clone().expect("clap requires one of them");
         let mut redis = port_table(self.redis_port, self.redis_password.as_ref());
         self.waivers.write_to(&mut redis);
-        // On another port, that unit is likely to be another instance's.
-        let mut database = match self.redis_port {
-            REDIS_PORT => toml::toml! {
-                commands.restart.run = ["systemctl", "restart", "redis-server"]
-            },
-            _ => Table::new(),
-        };
+        let mut database = restart_command(self.redis_port);
         database.insert("redis".into(), redis.into());
         Ok(Settings {
             hosts: Vec::new(),
