@@ -46,9 +46,9 @@ type campaign struct {
 // contention is what a campaign has asked of the servers.
 type contention struct {
 	candidacy   candidacy
-	paused      bool // It stays out of the group for a while.
-	hasJoined   bool // It has contended, so an unknown group was deleted.
-	isOrphaned  bool // It has warned of that.
+	paused      bool   // It stays out of the group for a while.
+	hasJoined   bool   // It has contended, so an unknown group was deleted.
+	isOrphaned  bool   // It has warned of that.
 	requests    uint64 // Counts changes of the candidacy, to recognize outdated answers.
 	unconfirmed int    // Withdrawals and releases that are on the way.
 }

@@ -496,7 +496,7 @@ fn a_redis_is_down_while_it_takes_no_writes_whatever_its_tenure_says() {
     eventually("the outage shows while it lasts", || {
         let status = set.cluster.run(&["status"]);
         let advice = set.cluster.run(&["advise"]).out;
-        ((status.out + &status.err).contains("a paused set does not fail over")
+        ((status.out + &status.err).contains("the primary is down, and not replaced")
             && advice.contains("hung; db/0000 had no leader for at least"))
         .then_some(())
     });

@@ -419,13 +419,14 @@ fn agent_leaves_a_foreign_primary_alone_and_refuses_wrong_files() {
         "n0",
         "--timeout",
         "3s",
+        "--yes",
     ];
     set.cluster
         .run(&create)
         .fails(1, "not all replicas have joined");
     let agents = || set.cluster.run(&["op", "agents"]).ok();
     eventually("it says why", || {
-        agents().contains("data of its own").then_some(())
+        agents().contains("in use outside the set").then_some(())
     });
     assert_eq!(set.redis(2, &["get", "precious"]), "1");
     for (sentinel, database, why) in [

@@ -13,6 +13,8 @@ use crate::support::{Process, Said, eventually, free_ports, install_script, quor
 
 const PASSWORD: &str = "it's 0";
 
+const WAIVERS: [&str; 2] = ["--without-fence", "--durability=cache"];
+
 fn import(directory: &Path, more: &[&str]) -> Said {
     let words = ["redis", "import", "sentinel.conf"];
     run(quorate().args(words).args(more).current_dir(directory))
@@ -116,7 +118,10 @@ impl Site {
             node.agent = None;
             let address = quorate_agent::resp::join_address(self.host, node.port);
             let (name, redis) = (format!("n{n}"), format!("db={address}"));
-            let said = import(&node.home, &["--node", &name, "--redis", &redis]);
+            let said = import(
+                &node.home,
+                &[&["--node", &name, "--redis", &redis], &WAIVERS[..]].concat(),
+            );
             assert_eq!(said.err.lines().count(), 1, "only of the script: {said:?}");
             std::fs::write(node.home.join("agent.toml"), said.ok()).unwrap();
             self.set.start_agent(n);

@@ -408,7 +408,8 @@ fn a_running_replication_keeps_its_primary_and_the_settings_of_its_sentinels() {
          sentinel known-sentinel cache {second} {sentinel} b\n"
     );
     std::fs::write(&path, text).unwrap();
-    site.init(&["--from-sentinel", path.to_str().unwrap()]).ok();
+    site.init(&["--from-sentinel", path.to_str().unwrap(), "--without-fence"])
+        .ok();
     (0..2).for_each(|n| site.start_redis(n, &format!("replicaof {} {redis}", HOSTS[2])));
     ALL.for_each(|n| site.start_manager(n));
     site.wait_well();

@@ -87,7 +87,7 @@ impl Instance {
 
     /// Whether its data was replaced by a full copy since the last call.
     fn was_copied(&self) -> bool {
-        std::fs::remove_dir_all(self.home.join("data.old")).is_ok()
+        std::fs::remove_dir_all(self.home.join("data.quorate-old")).is_ok()
     }
 
     fn cut_replication(&self, unused_port: u16) {

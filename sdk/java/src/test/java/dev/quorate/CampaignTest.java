@@ -135,7 +135,7 @@ class CampaignTest {
               Thread.sleep(Long.MAX_VALUE);
             }
           });
-      Leadership first = runs.next();
+      final Leadership first = runs.next();
       cluster.cli("group delete deleted");
       Thread.sleep(2_000);
       // This fails if the node has created it.
