@@ -246,7 +246,11 @@ mod tests {
             leader.observe(&winners, || DataId(3));
             leader.begin_tenure(FencingToken(8), &winners.log);
             leader.observe(&seen("2", Role::Primary, "d", 0), || DataId(3));
-            let own = restarted(own);
+            let mut own = restarted(own);
+            // Each process draws an id of its own.
+            if let Log::History { id, .. } = &mut own.log {
+                *id = "other".into();
+            }
             replica.observe(&own, || DataId(4));
             replica.learn(&leader.lineages);
             let tail = replica.unsaved_tail(&own.log, FencingToken(8));
