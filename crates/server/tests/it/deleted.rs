@@ -29,7 +29,9 @@ async fn not_one_write_is_confirmed_after_the_directory_is_deleted() {
     let cluster = Cluster::start(1).await;
     let client = cluster.client(cluster.leader().await).await;
     create_names(&client, &names("before", 1)).await;
-    std::fs::remove_dir_all(&cluster.configs[0].data_dir).unwrap();
+    // The audit log may create a file meanwhile.
+    let delete = || std::fs::remove_dir_all(&cluster.configs[0].data_dir).ok();
+    eventually("it is deleted", delete).await;
     let created = client.create_groups(creation("after"), TIMEOUT).await;
     assert!(created.is_err());
     expect_stop(cluster.server(0)).await;
