@@ -53,6 +53,9 @@ pub(crate) struct Side {
     revision: i64,
     compacted: i64,
     asked: usize,
+    /// Whether authentication is on. Our watches end with their rights and etcd's do not, so none
+    /// stays open meanwhile.
+    is_guarded: bool,
     /// Whether one side is etcd 3.7 or later. It reports progress only once all watches caught up.
     is_progress_rare: bool,
 }
@@ -81,20 +84,27 @@ impl Side {
             revision: 1,
             compacted: 0,
             asked: 0,
+            is_guarded: false,
             is_progress_rare: false,
         };
         side.wait_ready().await?;
-        let everything = pb::WatchCreateRequest {
-            key: vec![0].into(),
-            range_end: vec![0].into(),
-            start_revision: 1,
-            prev_kv: true,
-            ..Default::default()
-        };
-        match side.watch(0, &Who::Nobody, everything).await {
+        match side.watch_everything().await {
             Ok(_) => Ok(side),
             Err(refused) => bail!("{name}: the watch on all keys was refused: {refused}"),
         }
+    }
+
+    /// Opens the watch on all keys, after the changes that are known or compacted.
+    async fn watch_everything(&mut self) -> Result<Answer, Status> {
+        let known = self.changes.last().map_or(0, |change| change.revision);
+        let everything = pb::WatchCreateRequest {
+            key: vec![0].into(),
+            range_end: vec![0].into(),
+            start_revision: known.max(self.compacted) + 1,
+            prev_kv: true,
+            ..Default::default()
+        };
+        self.watch(0, &Who::Nobody, everything).await
     }
 
     async fn wait_ready(&mut self) -> anyhow::Result<()> {
@@ -194,6 +204,17 @@ impl Side {
             .any(|of| name.starts_with(of))
         {
             self.spread().await;
+        }
+        let was_guarded = self.is_guarded;
+        match answer {
+            Answer::AuthEnable(_) => self.is_guarded = true,
+            Answer::AuthDisable(_) => self.is_guarded = false,
+            _ => {}
+        }
+        if self.is_guarded {
+            self.streams.fill_with(|| None);
+        } else if was_guarded && let Err(refused) = self.watch_everything().await {
+            return Answer::refused(&refused);
         }
         match (&step.op, &answer) {
             (Op::Compact(compact), Answer::Compact(_)) => {
@@ -467,10 +488,13 @@ impl Side {
     /// Waits until every watch has received all its events.
     async fn sync(&mut self) -> Result<(), Status> {
         let newest = self.revision;
-        let everything = self.streams[0].as_ref().expect("opened at the start");
+        let Some(everything) = &self.streams[0] else {
+            return Ok(());
+        };
         let fresh = in_time(everything.until(|told| {
             let watched = told.watches.get(&0)?;
-            if watched.revision < newest && newest > 1 && watched.seen.canceled.is_none() {
+            let reached = watched.revision.max(watched.create.start_revision - 1);
+            if reached < newest && newest > 1 && watched.seen.canceled.is_none() {
                 return None;
             }
             Some(
